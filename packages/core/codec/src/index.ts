@@ -318,12 +318,10 @@ export {
   EDITABLE_BYTES_MIN,
   ENTRY_BYTES_FLOOR,
   ENTRY_OPS_MAX,
-  hasOldLimits,
   INTEGER_MAX,
   KEY_BYTES_MAX,
   LARGE_FORMAT,
   LARGE_VALUE_BYTES_MIN,
-  limitSource,
   MESSAGE_BYTES_LIMIT,
   NODE_ID_BYTES_MAX,
   PAYLOAD_BYTES_DEFAULT,
@@ -353,6 +351,7 @@ export {
 } from './limits.js';
 export { FeatureFormat } from './log/feature-formats.js';
 export {
+  BASE_FORMAT,
   FORMAT_VERSION,
   formatOfAccess,
   formatOfGroups,

@@ -172,19 +172,6 @@ function wholeEntryLimits(valueBytesMax: number): DerivedLimits {
   };
 }
 
-/** Whether these are the limits of a cluster in which some member does not have LARGE_FORMAT. */
-export function hasOldLimits(limits: Pick<DerivedLimits, 'keyBytesMax'> | undefined): boolean {
-  return limits?.keyBytesMax === SHORT_KEY_BYTES_MAX;
-}
-
-/** Says in an error where a size limit comes from. `isOld` is the result of `hasOldLimits`. */
-export function limitSource(size: 'value' | 'request' | 'reply', isOld: boolean): string {
-  const setting = `cache.max_${size}_bytes`;
-  if (!isOld) return setting;
-  const remedy = size === 'value' ? `, then raise ${setting}` : '';
-  return `the limit while a node runs an older release: upgrade all nodes${remedy}`;
-}
-
 /** The largest limits of releases before LARGE_FORMAT. Their SDKs accept no larger message. */
 export const wholeEntryLimitsMax: DerivedLimits = wholeEntryLimits(WHOLE_VALUE_BYTES_MAX);
 

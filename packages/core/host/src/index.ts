@@ -14,7 +14,6 @@ export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export type { ChangedKey, FeedPage, FeedPosition } from './caching/key-feed.js';
 export { targetVoters } from './context/redundancy.js';
 export type { ApplyObserver } from './context/replica-context.js';
-export { knowZones } from './context/version-gate.js';
 export { memoryBudgetError, type Room } from './control/memory-budget.js';
 export { rejection } from './control/rejection.js';
 export { type HostConfig, hostConfig } from './host-config.js';

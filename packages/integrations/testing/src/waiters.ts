@@ -40,7 +40,6 @@ export class TestWaiters {
       layout: () => '',
       mayRead: () => true,
       lookup: (key) => store.keyView(clusterTimeMs(), undefined).lookup(key, false),
-      namesWaiters: () => true,
       listen: (isWanted) => changes.listen(this.#waiters.keyChanged, isWanted),
       keysMax: Number.MAX_SAFE_INTEGER,
     });

@@ -45,7 +45,6 @@ export { takes } from './evaluate/taking.js';
 export {
   exceedsTime,
   NeedsLongRun,
-  overShortBudget,
   overTime,
   type WorkLimit,
 } from './evaluate/work-limit.js';

@@ -1,12 +1,5 @@
 /** A node's own membership tasks: updating its record, and leader transfer at shutdown. */
-import {
-  byNode,
-  knowZones,
-  type Logger,
-  type NodeCalls,
-  type ReplicaAddress,
-  type TimerHandle,
-} from '@cashe/host';
+import { byNode, type Logger, type NodeCalls, type ReplicaAddress, type TimerHandle } from '@cashe/host';
 import type { RaftCore, RaftStatus, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { LocalIdentity } from '../rpc/index.js';
@@ -41,7 +34,7 @@ export function keepRecordCurrent(
     if (pausing.signal.aborted || busy || !calls.serving()) return;
     if (record === undefined || record.leaving) return;
     const isMoved = record.clientAddress !== clientAddress || record.raftAddress !== raftAddress;
-    const isElsewhere = record.zone !== zone && knowZones(members);
+    const isElsewhere = record.zone !== zone;
     if (!isMoved && !isElsewhere && record.formatVersionMax === formatVersionMax) return;
     busy = true;
     const node = { nodeId, nodeUid, clientAddress, raftAddress, zone, clusterId };

@@ -54,7 +54,6 @@ export class ScriptReadiness {
           if (response.$case === 'scripts' && response.value.areUsed) this.#prepare();
           written();
         },
-        // A member of an older release rejects the call.
         end: () => undefined,
         onClosed: () => undefined,
       });

@@ -204,9 +204,8 @@ describe('a node whose addresses or release changed', () => {
     slots: [],
   };
 
-  it('records its zone once all members support zones', () => {
+  it('records its zone if it has changed', () => {
     const current = { ...record, ...own, formatVersionMax: FORMAT_VERSION, zone: 'east' };
-    const older = { ...current, nodeUid: 'other', formatVersionMax: 9 };
     const notifiedAmong = (...members: readonly NodeRecord[]): unknown[] => {
       const reported: AdminCall[] = [];
       const calls = {
@@ -223,7 +222,6 @@ describe('a node whose addresses or release changed', () => {
       return reported;
     };
     expect(notifiedAmong(current)).toMatchObject([{ kind: 'addMember', zone: 'west' }]);
-    expect(notifiedAmong(current, older)).toEqual([]);
     expect(notifiedAmong({ ...current, zone: 'west' })).toEqual([]);
   });
 

@@ -120,19 +120,11 @@ export const earlyRoundMutants: readonly Mutant[] = [
     put: 'return header.span',
   },
   {
-    name: 'early-old-member',
-    breaks: 'an early round is sent to a member that cannot read it',
-    test: 'does not start while a member',
-    find: 'node.formatVersionMax >= FeatureFormat.earlyRounds',
-    put: 'node.formatVersionMax >= 0',
-    isSimulated: false,
-  },
-  {
     name: 'early-takes-writer',
     breaks: "an early round takes revisions that are attributed to another round's writer",
     test: 'leaves a tracking client',
-    find: 'if (caching.keyFeed.hasWriters) return false;',
-    put: '',
+    find: 'return !caching.keyFeed.hasWriters;',
+    put: 'return true;',
     isSimulated: false,
   },
   {

@@ -4,18 +4,10 @@ import type { Mutant } from './mutant.js';
 export const keyGroupMutants: readonly Mutant[] = [
   {
     name: 'regroup-serves-changing-keys',
-    breaks: 'a key is written to its old shard after that shard has accepted new key groups',
-    test: 'lets no write create a key in its old shard',
+    breaks: 'a key is served by its old shard after that shard has accepted new key groups',
+    test: 'a snapshot keeps the groups and a change in progress',
     find: 'return this.has(key) && !this.keys.isChangingAt(key);',
     put: 'return this.has(key);',
-    isSimulated: false,
-  },
-  {
-    name: 'regroup-strands-keys',
-    breaks: 'the key groups change although a shard stores a key that they move',
-    test: 'is accepted only if it moves no stored key',
-    find: 'changingKeys: store.changingKeys(),',
-    put: 'changingKeys: 0,',
     isSimulated: false,
   },
   {

@@ -18,14 +18,6 @@ export const partMutants: readonly Mutant[] = [
     put: 'this.parts = [];',
   },
   {
-    name: 'parts-for-old-members',
-    breaks: 'an entry is cut into parts although a member cannot apply them',
-    test: 'is not logged while a member runs an older release',
-    find: 'allowsParts && isDivisible(entry)',
-    put: 'isDivisible(entry)',
-    isSimulated: false,
-  },
-  {
     name: 'large-reply-not-kept',
     breaks: 'a reply that is too large to log is lost even without a failover',
     test: 'is returned, also to a retry, without being logged',

@@ -79,11 +79,4 @@ export const pauseMutants: readonly Mutant[] = [
     find: 'this.#writes.rejectBatches(this.#largeRound?.writes ?? [], code, message);',
     put: '',
   },
-  {
-    name: 'long-run-beside-old-release',
-    breaks: 'a node pauses although a member cannot understand its notice',
-    test: 'has only the short budget while a member runs an older release',
-    find: 'formatVersionMax < FeatureFormat.pauses',
-    put: 'formatVersionMax < FeatureFormat.pauses - 1',
-  },
 ];

@@ -6,8 +6,8 @@ export const spanMutants: readonly Mutant[] = [
     name: 'span-votes-early',
     breaks: 'a shard votes before its log holds the effects',
     test: 'does not commit if a shard loses the effects',
-    find: 'preparing.vote = encodeVote(evaluated, isCompact);',
-    put: 'this.#vote(encodeVote(evaluated, isCompact));',
+    find: 'preparing.vote = encodeVote(evaluated);',
+    put: 'this.#vote(encodeVote(evaluated));',
   },
   {
     name: 'span-prepares-twice',

@@ -101,14 +101,6 @@ export const storeMutants: readonly Mutant[] = [
     put: 'return held >= 0;',
   },
   {
-    name: 'compact-before-upgrade',
-    breaks: 'a collection gets the compact layout while a member would count it differently',
-    test: 'creates compact collections only once every member counts them alike',
-    find: 'this.#user.tryFormat(FeatureFormat.compactCollections)',
-    put: 'true',
-    isSimulated: false,
-  },
-  {
     name: 'shared-leaf-freed',
     breaks: 'a copied branch does not count its references to the children that it shares',
     test: 'frees no leaf that a copy or a snapshot still has',

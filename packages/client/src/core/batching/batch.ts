@@ -1,16 +1,4 @@
-import {
-  type Consistency,
-  ENTRY_BYTES_FLOOR,
-  encodedOpBytes,
-  hasOldLimits,
-  type Limits,
-  limitSource,
-  OpsEncoder,
-  opWeight,
-  quoted,
-  SCANS_PER_BATCH_MAX,
-  TAG_BYTES,
-} from '@cashe/codec';
+import { type Consistency, ENTRY_BYTES_FLOOR, encodedOpBytes, type Limits, OpsEncoder, opWeight, quoted, SCANS_PER_BATCH_MAX, TAG_BYTES } from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';
 import type { CallQueue } from '../calls/call-queue.js';
 import type { CallTrace, OpCall } from '../calls/op-call.js';
@@ -257,13 +245,13 @@ export class Batcher {
       call.op.kind !== 'transaction'
     ) {
       message = `the value has ${value.length} bytes, more than ${limits.valueBytesMax}`;
-      message += ` (${limitSource('value', hasOldLimits(limits))})`;
+      message += ' (cache.max_value_bytes)';
     } else if (
       call.bytes > limits.opBytesMax &&
       encodedOpBytes(call.op) + call.omittedBytes > limits.opBytesMax
     ) {
       message = `the op with key ${quoted(key)} has more than ${limits.opBytesMax} bytes`;
-      message += ` (${limitSource('request', hasOldLimits(limits))})`;
+      message += ' (cache.max_request_bytes)';
     }
     return message;
   }

@@ -1,7 +1,8 @@
 /**
  * What each release can do: the log format that added each feature. A node reports the newest
- * format that it knows, and a feature is used only once all members have its format. Ops and
- * settings declare theirs in their own tables. See docs/internals/formats.md#format-versions.
+ * format that it knows, and a feature above BASE_FORMAT is used only once all members have its
+ * format. Ops and settings declare theirs in their own tables. See
+ * docs/internals/formats.md#format-versions.
  */
 
 export const FeatureFormat = {
@@ -12,14 +13,6 @@ export const FeatureFormat = {
   libraries: 17,
   /** Older releases would take the elements of a group for stream entries. */
   consumerGroups: 17,
-  /** The attempt of a blocking command names its waiter. */
-  namedWaiters: 17,
-  /** Peers honour an announced pause. */
-  pauses: 17,
-  /** A leader serves the feed of changed keys. */
-  tracking: 17,
-  /** A peer accepts enough forwarded calls for many blocked clients. */
-  manyForwards: 17,
 
   // Release 0.5.0
 
@@ -54,8 +47,6 @@ export const FeatureFormat = {
   pipelineOrder: 19,
   /** A key has more than 8 tags, or a tag of more than 256 bytes. */
   manyTags: 19,
-  /** The coordinator accepts a shorter form of a shard's vote. */
-  compactVotes: 19,
   /** An effect can write an element without notifying those who watch its key. */
   quietWrites: 19,
   /** A consumer group counts the entries that it has accounted for, to detect lost ones. */
@@ -68,8 +59,6 @@ export const FeatureFormat = {
   idempotency: 19,
   /** A change of the key groups moves stored keys. */
   keyMoves: 19,
-  /** A leaving node reports when it has drained its clients. */
-  drainReports: 19,
   /** Nodes report busy keys, and the meta group suggests key groups for them. */
   groupSuggestions: 19,
   /** Shards serve the fetches of a coordinator, so any unit can span them. */

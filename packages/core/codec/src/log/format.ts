@@ -44,6 +44,12 @@ const PLACES_FORMAT = 10;
 /** The format that added group splits and slot migration. */
 export const SLOTS_FORMAT = 11;
 
+/**
+ * Every running member supports this format, because older peers are rejected and
+ * `cluster.max_log_format` goes no lower. A member's record can be older until the member starts.
+ */
+export const BASE_FORMAT = 20;
+
 /** The newest format this release writes and applies, in entries and in snapshots. */
 export const FORMAT_VERSION: number = Math.max(
   ...Object.values(FeatureFormat),

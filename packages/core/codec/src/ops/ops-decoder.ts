@@ -2,15 +2,7 @@ import { slotOfKey } from '../cluster/slot.js';
 import { Code } from '../code.js';
 import { countArguments } from '../commands/argument-count.js';
 import { CodecError } from '../errors.js';
-import {
-  argumentsMaxFor,
-  type DerivedLimits,
-  INTEGER_MAX,
-  LARGE_FORMAT,
-  limitSource,
-  SHORT_KEY_BYTES_MAX,
-  TAG_BYTES,
-} from '../limits.js';
+import { argumentsMaxFor, type DerivedLimits, INTEGER_MAX, LARGE_FORMAT, SHORT_KEY_BYTES_MAX, TAG_BYTES } from '../limits.js';
 import { quoted } from '../text/quoted.js';
 import type { LoggedRejection } from '../types.js';
 import { readLength } from '../wire/varint.js';
@@ -206,9 +198,8 @@ function isOtherKind(tag: number, does: OpsKind): boolean {
   return kind !== undefined && kind !== 'execute' && opRule(kind).does !== does;
 }
 
-function opTooLarge(bytes: number, { allowsParts, opBytesMax }: DerivedLimits): OpRejection {
-  const source = limitSource('request', !allowsParts);
-  const message = `the op has ${bytes} bytes, more than ${opBytesMax} (${source})`;
+function opTooLarge(bytes: number, { opBytesMax }: DerivedLimits): OpRejection {
+  const message = `the op has ${bytes} bytes, more than ${opBytesMax} (cache.max_request_bytes)`;
   return { code: Code.TOO_LARGE, message };
 }
 

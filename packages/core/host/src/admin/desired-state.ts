@@ -4,39 +4,16 @@
  * completes once all shards have applied it.
  */
 
-import {
-  type AccessPolicy,
-  type AccessToken,
-  Code,
-  type ControlOp,
-  changedSettings,
-  changesWithin,
-  decodeKeyMoves,
-  decodeShardBudgets,
-  emptyPlan,
-  equalBytes,
-  FORMAT_VERSION,
-  internalSettings,
-  isEmptyPlan,
-  KeyGroups,
-  NO_KEY_GROUPS,
-  permissionsOf,
-  type Settings,
-  type SettingsChanges,
-  SLOT_COUNT,
-  validateAccessPolicy,
-  validateSettings,
-} from '@cashe/codec';
+import { type AccessPolicy, type AccessToken, Code, type ControlOp, changedSettings, changesWithin, decodeKeyMoves, decodeShardBudgets, emptyPlan, equalBytes, internalSettings, isEmptyPlan, KeyGroups, NO_KEY_GROUPS, permissionsOf, type Settings, type SettingsChanges, SLOT_COUNT, validateAccessPolicy, validateSettings } from '@cashe/codec';
 import { encodeAccessPolicy, hasOneShard, slotHashError } from '@cashe/store';
-import { UpgradeRegrouping } from '../compat/upgrade-regrouping.js';
-import { outdatedMember } from '../context/version-gate.js';
+import { commonFormat } from '../context/version-gate.js';
 import type { AdminContext } from '../control/admin-context.js';
 import { memoryBudgetError, type Room, takenBytes } from '../control/memory-budget.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import { largeGroupError, measuredShards } from '../placement/group-fit.js';
 import { beginRegrouping, settingsChange } from '../placement/regrouping.js';
-import { assigned, hasSoftBudgets, type Reports } from '../placement/shard-memory.js';
+import { assigned, type Reports } from '../placement/shard-memory.js';
 import type { AdminCall, AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { BarrierDone } from '../reads/reads.js';
 import type { Replica } from '../replica/replica.js';
@@ -56,7 +33,7 @@ type Done = (response: AdminResponse) => void;
 
 export type ReportedRevisions = Pick<
   GroupState,
-  'accessRevision' | 'settingsRevision' | 'changingKeys' | 'revision'
+  'accessRevision' | 'settingsRevision' | 'revision'
 >;
 
 interface DesiredStateParts {
@@ -106,8 +83,7 @@ export class DesiredState {
   readonly #parts: DesiredStateParts;
   readonly #meta: StateReplica;
   readonly #wait: WaitForGroups;
-  readonly #regrouping: UpgradeRegrouping;
-  /** Shards with an update in flight. */
+  /** Groups with an update in flight. */
   readonly #updating: Set<number> = new Set();
   /** By shard, when a plan began to wait for its LRU order. */
   readonly #heldSinceMs: Map<number, number> = new Map();
@@ -121,7 +97,6 @@ export class DesiredState {
     this.#parts = parts;
     this.#meta = meta;
     this.#wait = wait;
-    this.#regrouping = new UpgradeRegrouping(parts, meta);
   }
 
   /**
@@ -145,7 +120,7 @@ export class DesiredState {
     const { group } = replica;
     if (replica === this.#meta) {
       this.#checkFit();
-      this.#regrouping.step();
+      this.#cancelUnplannedRegrouping();
     }
     if (!replica.leads || !this.#awaitsOrder(replica)) this.#heldSinceMs.delete(group);
     if (replica === this.#meta || !replica.leads || this.#updating.has(group)) return;
@@ -179,9 +154,19 @@ export class DesiredState {
     const revision = store.settingsRevision();
     if (replica.store.settingsRevision() >= revision) return undefined;
     if (this.#holdsPlan(replica)) return undefined;
-    const formats = store.nodes().map((node) => node.formatVersionMax);
-    const changes = changesWithin(Math.min(FORMAT_VERSION, ...formats), store.settings());
+    const changes = changesWithin(commonFormat(store.nodes()), store.settings());
     return { kind: 'changeSettings', changes, revision };
+  }
+
+  /**
+   * Data of release 0.5.0 can hold a change of the key groups that plans no moves. No shard would
+   * ever serve the keys that it affects, so the change is cancelled.
+   */
+  #cancelUnplannedRegrouping(): void {
+    const meta = this.#meta;
+    if (!meta.store.slots.keys.hasNext || !meta.leads || this.#updating.has(0)) return;
+    const control = { kind: 'changeSettings', changes: { nextKeyGroups: '' }, revision: 0 } as const;
+    if (meta.proposeControl(control, Infinity, () => this.#updating.delete(0))) this.#updating.add(0);
   }
 
   #awaitsOrder({ store }: StateReplica): boolean {
@@ -336,7 +321,7 @@ export class DesiredState {
     const hasFewerKeys = (settings.entriesMax || Infinity) < (before.entriesMax || Infinity);
     const isLower = hasFewerKeys || settings.bytesMax < before.bytesMax;
     // The shards keep their data, and the next plan evicts what does not fit their nodes.
-    if (isLower && !hasOneShard(store.groups()) && hasSoftBudgets(store))
+    if (isLower && !hasOneShard(store.groups()))
       changes.shardBudgets = emptyPlan(store.settingsRevision());
     const change = (): void =>
       this.#control(settingsChange(this.#meta.store, changes), caller, done, () => {
@@ -353,13 +338,11 @@ export class DesiredState {
     const { store } = this.#meta;
     const nextKeyGroups = keyGroups || NO_KEY_GROUPS;
     const moving = beginRegrouping(store, keyGroups);
-    const checking = { kind: 'changeSettings', changes: { nextKeyGroups }, revision: 0 } as const;
-    const canMove = outdatedMember(store.nodes(), moving) === undefined;
     const check = (): AdminResponse | undefined => {
       const now = this.#meta.store.settings();
       if (now.nextKeyGroups === nextKeyGroups) return undefined;
       if (now.keyGroups === keyGroups) return this.#settingsResponse();
-      return canMove ? CANCELLED : this.#regrouping.rejection;
+      return CANCELLED;
     };
     const wait = (): void =>
       this.#wait({
@@ -375,8 +358,8 @@ export class DesiredState {
     const shards = measuredShards(this.#parts.replicas());
     const groups = KeyGroups.parse(keyGroups).withHash(store.settings().slotHash);
     const tooLarge = largeGroupError(store, shards, groups);
-    if (canMove && tooLarge !== undefined) done(rejection(Code.RESOURCE_EXHAUSTED, tooLarge));
-    else runControl(this.#meta, canMove ? moving : checking, caller.deadlineMs, done, wait);
+    if (tooLarge !== undefined) done(rejection(Code.RESOURCE_EXHAUSTED, tooLarge));
+    else runControl(this.#meta, moving, caller.deadlineMs, done, wait);
   }
 
   /** Allows any change that does not increase memory use, even if a node is already over budget. */

@@ -3,76 +3,14 @@
  * apply is rejected, naming that member, until all are upgraded. See
  * docs/internals/formats.md#format-versions.
  */
-import {
-  AUTO_SPLIT_FORMAT,
-  Code,
-  type ControlOp,
-  type DecodedOp,
-  type DecodedOps,
-  decodeTransaction,
-  FeatureFormat,
-  formatOf,
-  formatOfAccess,
-  formatOfKeys,
-  formatOfNodes,
-  formatVersionOf,
-  isWildcardTag,
-  SLOTS_FORMAT,
-  TAGS_FORMAT,
-} from '@cashe/codec';
+import { BASE_FORMAT, FORMAT_VERSION, Code, type DecodedOp, type DecodedOps, decodeTransaction, FeatureFormat, formatOf, formatOfKeys, isWildcardTag, TAGS_FORMAT } from '@cashe/codec';
 import type { NodeRecord, StateMachine } from '@cashe/store';
-import type { AdminCall } from '../ports.js';
 
-type Release = Pick<NodeRecord, 'formatVersionMax'>;
 type Shard = Pick<StateMachine, 'roundFormat'>;
 
-const PLACES_FORMAT = formatOfNodes([{ cordoned: true, zone: '' }]);
 
 /** The decoded ops of a batch. */
 type Ops = Omit<Extract<DecodedOps, { kind: 'ops' }>, 'kind'>;
-
-export function outdatedMember(
-  nodes: readonly NodeRecord[],
-  control: ControlOp,
-): NodeRecord | undefined {
-  return olderThan(nodes, formatVersionOf(control));
-}
-
-/**
- * Returns the meta group's leader if its release is too old for the call: it could not parse the
- * call, or would apply only the settings that it knows.
- */
-export function outdatedLeader(
-  call: AdminCall,
-  replica: { readonly leaderId: number; readonly store: Pick<StateMachine, 'nodes'> } | undefined,
-): NodeRecord | undefined {
-  const format = formatOfCall(call);
-  if (format === 1 || replica === undefined) return undefined;
-  const leader = replica.store.nodes().filter((node) => node.replicaId === replica.leaderId);
-  return olderThan(leader, format);
-}
-
-function formatOfCall(call: AdminCall): number {
-  if (call.kind === 'changeSettings') return formatVersionOf({ ...call, revision: 0 });
-  if (call.kind === 'setAccess') return formatOfAccess(call.policy);
-  if (call.kind === 'splitGroup') return SLOTS_FORMAT;
-  if (call.kind === 'mergeGroup') return FeatureFormat.merges;
-  if (call.kind === 'planSplit' || call.kind === 'reportKeyUse') return FeatureFormat.keyGroups;
-  if (call.kind === 'cancelReshard') return FeatureFormat.cancellations;
-  if (call.kind === 'reportDrained') return FeatureFormat.drainReports;
-  if (call.kind === 'reportBusyKeys') return FeatureFormat.groupSuggestions;
-  if (call.kind === 'holdSplits') return AUTO_SPLIT_FORMAT;
-  const isNew = ['cordonMember', 'uncordonMember', 'moveReplica'].includes(call.kind);
-  return isNew ? PLACES_FORMAT : 1;
-}
-
-/**
- * Whether every node's release supports zones in node records. Until they all do, zones are
- * omitted.
- */
-export function knowZones(nodes: readonly Release[]): boolean {
-  return olderThan(nodes, PLACES_FORMAT) === undefined;
-}
 
 export function upgradeFirst({ nodeId }: NodeRecord): string {
   return `node ${nodeId} runs a release that does not know this: upgrade it first`;
@@ -99,7 +37,7 @@ export function knownToAll<Batch extends Ops>(
   shard: Shard = {},
 ): Batch {
   if (outdatedForShard(nodes, batch.format, shard) === undefined) {
-    return withWildcards(withRecordPools(batch, nodes), nodes, shard);
+    return withWildcards(withRecordPools(batch), nodes, shard);
   }
   const rejections = [...batch.rejections];
   const ops = batch.ops.map((op, index) => {
@@ -113,9 +51,9 @@ export function knownToAll<Batch extends Ops>(
 }
 
 /** The format of its entry tells `apply` whether a batch's records may exceed their allowance. */
-function withRecordPools<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
+function withRecordPools<Batch extends Ops>(batch: Batch): Batch {
   const format = FeatureFormat.recordPools;
-  if (batch.format !== FeatureFormat.idempotency || olderThan(nodes, format)) return batch;
+  if (batch.format !== FeatureFormat.idempotency) return batch;
   return batch.ops.some((op) => op?.idempotency !== undefined) ? { ...batch, format } : batch;
 }
 
@@ -148,6 +86,13 @@ function neededBy(op: DecodedOp): number {
   return Math.max(formatOfKeys(op), ...[op, ...ops, ...elseOps].map(formatOf));
 }
 
-function olderThan<Node extends Release>(nodes: readonly Node[], format: number): Node | undefined {
-  return nodes.find((node) => node.formatVersionMax < format);
+/** Returns a member that cannot apply the format. */
+export function olderThan(nodes: readonly NodeRecord[], format: number): NodeRecord | undefined {
+  return format > BASE_FORMAT ? nodes.find((node) => node.formatVersionMax < format) : undefined;
+}
+
+/** The newest format that all members can apply. */
+export function commonFormat(nodes: readonly NodeRecord[]): number {
+  const oldest = Math.min(FORMAT_VERSION, ...nodes.map((node) => node.formatVersionMax));
+  return Math.max(BASE_FORMAT, oldest);
 }

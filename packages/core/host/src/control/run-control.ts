@@ -1,5 +1,5 @@
-import { Code, type ControlOp } from '@cashe/codec';
-import { outdatedMember, upgradeFirst } from '../context/version-gate.js';
+import { Code, type ControlOp, formatVersionOf } from '@cashe/codec';
+import { olderThan, upgradeFirst } from '../context/version-gate.js';
 import type { AdminResponse } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import type { ControlResult } from '../writes/writes.js';
@@ -16,7 +16,7 @@ export function runControl(
   done: (response: AdminResponse) => void,
   next: (result: ControlResult) => void,
 ): void {
-  const older = outdatedMember(replica.store.nodes(), control);
+  const older = olderThan(replica.store.nodes(), formatVersionOf(control));
   if (older !== undefined) {
     done(rejection(Code.INVALID_ARGUMENT, upgradeFirst(older)));
     return;

@@ -2,9 +2,9 @@
  * Admits joining nodes, and bans the ids of removed nodes until an admin readmits them. Runs on the
  * meta group's leader.
  */
-import { Code, type ControlOp, FORMAT_VERSION, mayActAsNode } from '@cashe/codec';
+import { Code, type ControlOp, mayActAsNode } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
-import { knowZones, outdatedMember } from '../context/version-gate.js';
+import { commonFormat } from '../context/version-gate.js';
 import type { AdminContext } from '../control/admin-context.js';
 import { memoryBudgetError } from '../control/memory-budget.js';
 import { rejection } from '../control/rejection.js';
@@ -45,11 +45,7 @@ export class Admission {
       return;
     }
     const existing = this.#node((node) => node.nodeUid === call.nodeUid);
-    // Record the zone only if every member's release supports zones. Otherwise the joining node
-    // reports its zone again later.
-    const isKnown = knowZones([...this.#meta.store.nodes(), call]);
-    const zone = isKnown ? call.zone : (existing?.zone ?? '');
-    if (existing !== undefined && sameRecord(existing, { ...call, zone })) {
+    if (existing !== undefined && sameRecord(existing, call)) {
       this.#awaitMembership(existing.replicaId, caller, done);
       return;
     }
@@ -57,7 +53,7 @@ export class Admission {
       done(rejection(Code.BUSY, 'the leader cannot append to its log right now: retry'));
       return;
     }
-    const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax } = call;
+    const { nodeId, nodeUid, clientAddress, raftAddress, formatVersionMax, zone } = call;
     const record = { nodeUid, clientAddress, raftAddress, formatVersionMax };
     const control: ControlOp =
       existing === undefined
@@ -112,15 +108,6 @@ export class Admission {
       return;
     }
     const control = { kind: 'barNode', nodeId, barred } as const;
-    const old = outdatedMember(this.#meta.store.nodes(), control);
-    if (old !== undefined) {
-      // A member's release is too old to apply a ban. Remove the node without one, because removal
-      // must also work during a rolling upgrade.
-      const reason = `${old.nodeId} runs an older release`;
-      this.#parts.log.warn('removed node id could not be banned', { nodeId, reason });
-      next();
-      return;
-    }
     runControl(this.#meta, control, deadlineMs, done, () => {
       this.#parts.log.info(barred ? 'node id banned' : 'node id readmitted', { nodeId });
       next();
@@ -140,8 +127,7 @@ export class Admission {
     const same = this.#node((node) => node.nodeUid === call.nodeUid);
     // Only a new node must support the log format in use. An existing member on an older release
     // may be calling to update its address.
-    const formatsOfMembers = this.#meta.store.nodes().map((node) => node.formatVersionMax);
-    const format = Math.min(FORMAT_VERSION, ...formatsOfMembers);
+    const format = commonFormat(this.#meta.store.nodes());
     if (same === undefined && call.formatVersionMax < format) {
       const formats = `the node supports log formats up to ${call.formatVersionMax}`;
       const remedy = 'use a newer release, without cluster.max_log_format';

@@ -6,7 +6,6 @@
  * `node.drain_ms`.
  */
 
-import { FeatureFormat } from '@cashe/codec';
 import type { ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { Clock } from '../ports.js';
@@ -82,8 +81,8 @@ export class DrainWaits {
   }
 
   /**
-   * The leaving nodes that are still draining, and must not be removed yet. A node that is down, or
-   * whose release cannot report a drain, is not awaited.
+   * The leaving nodes that are still draining, and must not be removed yet. A node that is down is
+   * not awaited.
    */
   awaited(): ReplicaId[] {
     const meta = this.#meta;
@@ -95,8 +94,8 @@ export class DrainWaits {
     const nowMs = this.#clock.nowMs();
     const able = [meta.replicaId, ...meta.raft.ablePeers().map(({ replicaId }) => replicaId)];
     return leaving.flatMap((node) => {
-      const { formatVersionMax, replicaId } = node;
-      if (formatVersionMax < FeatureFormat.drainReports || !able.includes(replicaId)) return [];
+      const { replicaId } = node;
+      if (!able.includes(replicaId)) return [];
       if (!this.#untilMs.has(replicaId) && isReadyToGo(meta, node)) {
         this.#untilMs.set(replicaId, nowMs + this.#timeoutMs);
       }

@@ -41,7 +41,7 @@ export class HelloCache {
     if (last?.settings === settings && last.groups === groups && last.nodes === nodes) {
       return last.hello;
     }
-    const limits = this.#limits.of(settings, nodes);
+    const limits = this.#limits.of(settings);
     const hello = { ...this.#make(store, limits), ...historyOf(store, replicaId) };
     this.#last = { settings, groups, nodes, hello };
     return this.#last.hello;

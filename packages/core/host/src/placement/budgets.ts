@@ -16,16 +16,7 @@ import {
 import { shardsOf } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 import { type BudgetShard, heldBy, planBudgets, rivalsOnFullNodes } from './budget-plan.js';
-import {
-  assigned,
-  canPlan,
-  hasSoftBudgets,
-  leastPart,
-  type Meta,
-  nodeBudget,
-  type Reports,
-  shardsByNode,
-} from './shard-memory.js';
+import { assigned, leastPart, type Meta, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
 
 interface BudgetParts {
   readonly clock: Clock;
@@ -105,9 +96,8 @@ export class Budgets {
     if (perNode === undefined || perNode <= now) {
       const plan = shards && !isLate && this.#plan(meta, shards, now);
       if (plan) return plan;
-      // Budgets may be about to rise: by an unacknowledged plan, or by a loan during an upgrade.
-      const mayRise = canPlan(meta) ? !isCurrent : !isLate && assigned(meta, reported) < SLOT_COUNT;
-      if (perNode !== undefined) return perNode < now && mayRise ? 'wait' : 'go';
+      // An unacknowledged plan may be about to raise budgets.
+      if (perNode !== undefined) return perNode < now && !isCurrent ? 'wait' : 'go';
       return (isBalanced && isCurrent && this.#planUnevenNodes(meta, shards)) || 'go';
     }
     // All limits are about to fall by the same factor. The same entry has a plan for the lower
@@ -119,12 +109,12 @@ export class Budgets {
     const used = reports.map(({ usedSlots }) => usedSlots);
     const couldFit = used.reduce((sum, slots) => sum + slots, 0) * perNode <= SLOT_COUNT * now;
     const keepsAll = overfull.length === 0 || (split !== undefined && (couldFit || !isLeaving));
-    if (keepsAll && hasSoftBudgets(meta) && used.some((slots) => slots > 1)) {
+    if (keepsAll && used.some((slots) => slots > 1)) {
       // An empty plan lets each shard keep what it uses, which may be more than it has reported.
       return { slotsPerNode: perNode, shardBudgets: emptyPlan(meta.settingsRevision()) };
     }
     if (overfull.length === 0) return 'go';
-    if (!isCurrent && canPlan(meta) && !isLate && (isLeaving || split === undefined)) return 'wait';
+    if (!isCurrent && !isLate && (isLeaving || split === undefined)) return 'wait';
     const plan = isCurrent ? this.#plan(meta, shards, perNode) : undefined;
     const planned = decodeShardBudgets(plan?.shardBudgets ?? '').budgets;
     const groups = overfull
@@ -137,7 +127,7 @@ export class Budgets {
 
   /** Undefined unless budgets can be planned, and every shard's memory is known. */
   #observe(meta: Meta): KnownShard[] | undefined {
-    if (!canPlan(meta) || meta.groups().split !== undefined) return void this.forget();
+    if (meta.groups().split !== undefined) return void this.forget();
     const perNode = nodeBudget(meta);
     const least = Math.ceil(leastPart(meta) * perNode);
     const shards = shardsOf(meta.groups()).map(({ end, first, group }) => {
@@ -218,7 +208,7 @@ export class Budgets {
     const unchanged = factor !== 1 ? shards.map(({ budget }) => budget) : undefined;
     const next = planBudgets(shards, nodes, leftOf(SLOT_COUNT, known)) ?? unchanged;
     if (next === undefined) return undefined;
-    const evictions = hasSoftBudgets(meta) ? new Map<number, number>() : undefined;
+    const evictions = new Map<number, number>();
     // After a join, the data can exceed all slots until `cluster.slots_per_node` has fallen. That
     // lowers every budget, but must evict nothing from a shard whose nodes have room.
     const usedSlots = shards.reduce((sum, one) => sum + one.usedSlots, 0);
@@ -228,7 +218,7 @@ export class Budgets {
       const planned = next[at]!;
       const keepsData = rivals && rivals[at]!.length === 0;
       budgets.set(one.group, planned);
-      evictions?.set(one.group, keepsData ? 0 : Math.max(0, one.usedSlots - planned));
+      evictions.set(one.group, keepsData ? 0 : Math.max(0, one.usedSlots - planned));
       this.#known.set(one.group, {
         ...one,
         budget: Math.max(one.budget, planned),

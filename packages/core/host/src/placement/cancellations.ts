@@ -13,7 +13,6 @@
  */
 import { Code, type ControlOp } from '@cashe/codec';
 import { isReturning, mergeTarget, type Split, shardsOf } from '@cashe/store';
-import { outdatedMember, upgradeFirst } from '../context/version-gate.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import type { AdminResponse, GroupState, Logger } from '../ports.js';
@@ -56,11 +55,6 @@ export class Cancellations {
         ? { shardsMin: Math.min(shardsMin(store), shards), nodesMax: staying }
         : { shardsMin: shards, nodesMax: groups.choice?.nodesMax ?? 0 };
     const control = { kind: 'cancelSplit', group, choice } as const;
-    const older = outdatedMember(store.nodes(), control);
-    if (older !== undefined) {
-      done(rejection(Code.INVALID_ARGUMENT, upgradeFirst(older)));
-      return;
-    }
     runControl(this.#meta, control, deadlineMs, done, () => {
       this.#parts.log.info('a split or merge is being cancelled', { group });
       done({ kind: 'admin', result: 'cancelling', group });

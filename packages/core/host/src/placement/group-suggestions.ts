@@ -18,7 +18,6 @@ import {
   noKeyGroups,
 } from '@cashe/codec';
 import { hasOneShard } from '@cashe/store';
-import { outdatedMember } from '../context/version-gate.js';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 import { fittingGroups, measuredShards } from './group-fit.js';
@@ -112,7 +111,6 @@ export class GroupSuggestions {
     const { store } = this.#meta;
     const changes = { suggestedKeyGroups: suggested.text };
     const control = { kind: 'changeSettings', changes, revision: 0 } as const;
-    if (outdatedMember(store.nodes(), control) !== undefined) return;
     this.#isRecording = this.#meta.proposeControl(control, Infinity, ({ code }) => {
       this.#isRecording = false;
       if (code !== Code.OK || hasOneShard(store.groups())) return;

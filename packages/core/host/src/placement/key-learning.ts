@@ -27,7 +27,6 @@ import {
 } from '@cashe/codec';
 import { hasOneShard } from '@cashe/store';
 import { alwaysFails, needsAllGroups, useOf, withholding } from '../compat/all-groups.js';
-import { outdatedMember } from '../context/version-gate.js';
 import type { AdminCall, Clock } from '../ports.js';
 import type { KeyUseObserver } from '../replica/executor-ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -124,7 +123,7 @@ export class KeyLearner implements KeyUseObserver {
       : joinKeyUse(this.#recorded, { ...noKeyUse, failures });
     if (keyUse === this.#recorded) return;
     this.#nextReportMs = nowMs + REPORT_MS;
-    if (!hasOneShard(store.groups()) || outdatedMember(store.nodes(), recording(''))) return;
+    if (!hasOneShard(store.groups())) return;
     this.#send({ kind: 'reportKeyUse', keyUse });
   }
 
@@ -167,7 +166,6 @@ export class KeyUseRecorder {
     this.#reported = noKeyUse;
     if (keyUse === store.settings().keyUse) return;
     const control = recording(keyUse);
-    if (outdatedMember(store.nodes(), control) !== undefined) return;
     this.#isRecording = this.#meta.proposeControl(control, Infinity, ({ code }) => {
       this.#isRecording = false;
       if (code === Code.OK) this.step();

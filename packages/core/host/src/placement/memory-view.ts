@@ -6,19 +6,9 @@
  * other shards do not use. Those see their node overbooked in the next heartbeat, and give up
  * unused memory. They evict nothing for it.
  */
-import { keptAfterLoans } from '../compat/upgrade-loans.js';
 import { noReach, type Reach } from '../replica/loan-wait.js';
 import type { MovingReplica } from './migration-job.js';
-import {
-  canPlan,
-  hasSoftBudgets,
-  leastPart,
-  type Meta,
-  nodeBudget,
-  type Reports,
-  ROUNDING_SLOTS,
-  shardsByNode,
-} from './shard-memory.js';
+import { leastPart, type Meta, nodeBudget, type Reports, ROUNDING_SLOTS, shardsByNode } from './shard-memory.js';
 
 /**
  * A shard's memory in parts of a node. Slots could not be added up, because shards apply a new
@@ -55,7 +45,7 @@ export class MemoryView {
     for (const group of new Set(this.#nodes.flat())) {
       const replica = replicaOf(group);
       const isCurrent =
-        replica !== undefined && (group === 0 || (replica.isSettled && canPlan(meta)));
+        replica !== undefined && (group === 0 || replica.isSettled);
       this.#holdings.set(
         group,
         isCurrent ? holdingOf(replica) : reportedHolding(meta, group, reported),
@@ -87,13 +77,11 @@ export class MemoryView {
         Math.max(this.#floorOf(other), this.#holdings.get(other)![amount]),
       );
     const [free, evictable] = [leftBy('used'), leftBy('pinned')];
-    const unclaimed = hasSoftBudgets(meta) ? perNode * this.#leftFor([group]) : 0;
+    const unclaimed = perNode * this.#leftFor([group]);
     // Only a plan makes other shards evict, and there is none during a migration.
     if (meta.groups().split !== undefined)
-      return hasSoftBudgets(meta) ? { free, unclaimed, evictable: free, perNode } : noReach;
-    if (group === 0) return noReach;
-    if (canPlan(meta)) return { free, unclaimed, evictable, perNode };
-    return meta.settings().keyGroups === '' ? noReach : { ...noReach, evictable, perNode };
+      return { free, unclaimed, evictable: free, perNode };
+    return group === 0 ? noReach : { free, unclaimed, evictable, perNode };
   }
 
   /** Returns the next budget of a shard, or of a pair, that has `budget` and needs `need`. */
@@ -166,7 +154,7 @@ function reportedHolding(meta: Meta, group: number, reported: Reports): Holding 
     budget: (budgetSlots || slots) / perNode,
     partner,
     used: usedSlots / perNode,
-    pinned: (demand && canPlan(meta) ? demand.pinnedSlots : keptAfterLoans(report)) / perNode,
+    pinned: (demand?.pinnedSlots ?? usedSlots) / perNode,
     waiting: (demand?.waitingSlots ?? 0) / perNode,
   };
 }

@@ -4,7 +4,6 @@
  */
 import { Code, type ControlOp, SLOT_COUNT } from '@cashe/codec';
 import { isResharded, shardsOf, slotsPerNode } from '@cashe/store';
-import { outdatedMember, upgradeFirst } from '../context/version-gate.js';
 import { type Rejection, rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import type { NodeMemory } from '../node-memory.js';
@@ -38,8 +37,6 @@ type MergeGroup = Extract<ControlOp, { kind: 'mergeGroup' }>;
 
 /** Deadline for recording an automatic merge. */
 const RECORD_MS = 10_000;
-/** Any control op of the format that merges need. */
-const PROBE: ControlOp = { kind: 'keepShards', shardsMin: 1 };
 
 export class Merges {
   readonly #parts: MergeParts;
@@ -138,8 +135,6 @@ export class Merges {
   #shards(named: readonly number[]): readonly MergeShard[] | Rejection {
     const { isSettled, store } = this.#meta;
     if (!isSettled) return busy('the leader of group 0 is still applying its log');
-    const older = outdatedMember(store.nodes(), PROBE);
-    if (older !== undefined) return invalid(upgradeFirst(older));
     const groups = store.groups();
     if (groups.split !== undefined) {
       return invalid(
@@ -175,8 +170,7 @@ export class Merges {
     const isOff = store.settings().autoSplit === 'off' || this.#parts.splitAfterMs === Infinity;
     if (!isSettled || isOff || groups.split !== undefined || !groups.choice) return undefined;
     const wanted = Math.max(this.#shardsWanted(), groups.choice.shardsMin);
-    const isDue = shardsOf(groups).length > wanted;
-    return isDue && outdatedMember(store.nodes(), PROBE) === undefined ? wanted : undefined;
+    return shardsOf(groups).length > wanted ? wanted : undefined;
   }
 
   #shardsWanted(): number {
@@ -197,7 +191,6 @@ export class Merges {
     if (groups.choice !== undefined || !isResharded(groups)) return;
     if (!store.nodes().some(({ leaving }) => leaving)) return;
     const control = { kind: 'keepShards', shardsMin: shardsMin(store) } as const;
-    if (outdatedMember(store.nodes(), control) !== undefined) return;
     this.#isProposing = this.#meta.proposeControl(control, Infinity, () => {
       this.#isProposing = false;
     });

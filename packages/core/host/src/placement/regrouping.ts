@@ -30,7 +30,6 @@ import {
   SLOT_COUNT,
 } from '@cashe/codec';
 import { hasOneShard, rangeMoves, type StateMachine, shardsOf } from '@cashe/store';
-import { outdatedMember } from '../context/version-gate.js';
 import { runControl } from '../control/run-control.js';
 import type { AdminResponse, Clock, GroupState, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
@@ -69,8 +68,7 @@ export function settingsChange(meta: StateMachine, changes: SettingsChanges): Co
   const lastId = rangeMoves(meta.groups()).at(-1)?.id ?? -1;
   const isRecorded = lastId < (meta.slots.keys.moves.changes.at(-1)?.firstId ?? 0);
   if (isRecorded || !hasOneShard(meta.groups())) return plain;
-  const recording = record(withChange(meta, keyGroups), changes);
-  return outdatedMember(meta.nodes(), recording) === undefined ? recording : plain;
+  return record(withChange(meta, keyGroups), changes);
 }
 
 function withChange(meta: StateMachine, keyGroups: string): KeyMoves {

@@ -2,7 +2,7 @@
  * Computes the shards' memory budgets and usage, in slots, from the meta group's state and the
  * shards' reports.
  */
-import { budgetBytesMin, FeatureFormat, SLOT_COUNT } from '@cashe/codec';
+import { budgetBytesMin, SLOT_COUNT } from '@cashe/codec';
 import { isResharded, type StateMachine, shardsOf, slotsPerNode } from '@cashe/store';
 import type { ReportedGroup } from './group-heartbeats.js';
 
@@ -18,14 +18,6 @@ export function hasBudgets(meta: Meta): boolean {
   return isResharded(meta.groups()) || keyGroups !== '' || shardBudgets !== '' || perNode !== 0;
 }
 
-export function canPlan(meta: Meta): boolean {
-  return meta.nodes().every((node) => node.formatVersionMax >= FeatureFormat.shardBudgets);
-}
-
-export function hasSoftBudgets(meta: Pick<Meta, 'nodes'>): boolean {
-  return meta.nodes().every((node) => node.formatVersionMax >= FeatureFormat.softBudgets);
-}
-
 /** The budget that equals one node's cache limits. */
 export function nodeBudget(meta: Meta): number {
   const { count, later } = meta.groups();
@@ -39,7 +31,7 @@ export function nodeBudget(meta: Meta): number {
  */
 export function leastPart(meta: Meta): number {
   const { bytesMax, entriesMax } = meta.settings();
-  const bytes = budgetBytesMin(meta.settings(), hasSoftBudgets(meta));
+  const bytes = budgetBytesMin(meta.settings(), true);
   return Math.max(bytes / bytesMax, entriesMax > 0 ? 1 / entriesMax : 0);
 }
 
@@ -65,7 +57,7 @@ export function fitsButForRounding(
   meta: Meta,
   { budgetSlots, usedSlots }: Pick<ReportedGroup, 'budgetSlots' | 'usedSlots'>,
 ): boolean {
-  if (meta.settings().eviction === 'lru' || !canPlan(meta)) return false;
+  if (meta.settings().eviction === 'lru') return false;
   return usedSlots > budgetSlots && usedSlots <= budgetSlots + ROUNDING_SLOTS;
 }
 

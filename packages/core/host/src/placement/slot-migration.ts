@@ -8,21 +8,14 @@
  * are copied, and the target opens the slots. They are unavailable only between those two steps.
  * See docs/internals/sharding.md#shards-and-slots.
  */
-import {
-  bytesOfBinary,
-  Code,
-  type ControlOp,
-  encodeLibraries,
-  FeatureFormat,
-  type SlotStep,
-} from '@cashe/codec';
+import { bytesOfBinary, Code, type ControlOp, encodeLibraries, type SlotStep } from '@cashe/codec';
 import type { KeyWalk, NodeRecord, StateMachine } from '@cashe/store';
 import { LruReorder } from './lru-reorder.js';
 import { MemoryView } from './memory-view.js';
 import { type Job, type MovingReplica, nextJob } from './migration-job.js';
 import { MoveSize, type MoveSizePorts } from './move-size.js';
 import { hostsOf } from './replica-hosts.js';
-import { hasSoftBudgets, type Reports } from './shard-memory.js';
+import { type Reports } from './shard-memory.js';
 import { SplitBudget } from './split-budget.js';
 
 interface MigrationParts extends MoveSizePorts {
@@ -141,8 +134,8 @@ export class SlotMigration {
   }
 
   /**
-   * Called periodically. Adjusts the budgets that the planner cannot: during a migration or a
-   * rolling upgrade, and those that a finished split left behind. Also starts restoring LRU orders.
+   * Called periodically. Adjusts the budgets that the planner cannot: during a migration, and
+   * those that a finished split left behind. Also starts restoring LRU orders.
    */
   tend(replicas: readonly MovingReplica[], reported: Reports): void {
     const meta = this.#parts.replicaOf(0)!.store;
@@ -151,7 +144,6 @@ export class SlotMigration {
     for (const replica of leaders) {
       this.#budget.resize(replica, meta.groups().split !== undefined);
       this.#budget.release(replica, meta.groups());
-      this.#budget.lend(replica, meta, reported);
     }
     this.#reorder.start(leaders, nextJob(this.#parts.replicaOf));
   }
@@ -164,7 +156,7 @@ export class SlotMigration {
     for (const { group, leads, memory, store } of replicas) {
       if (leads) memory.wait.reach = view.reachOf(group, store.slotsPerNode());
     }
-    this.#budget.observe(hasSoftBudgets(meta) ? view : undefined);
+    this.#budget.observe(view);
   }
 
   /** Cleans up after any earlier attempt, then starts migrating the next range. */
@@ -204,8 +196,7 @@ export class SlotMigration {
       const again = { group: target.group, first, end: first + 1, attempt: 0, reshard };
       return this.#take(source, 'give', again);
     }
-    const members = this.#parts.replicaOf(0)?.store.nodes() ?? [];
-    if (!this.#budget.prepare(...partnersOf(job), members)) return false;
+    if (!this.#budget.prepare(...partnersOf(job))) return false;
     const slots = this.#yields(job) ? 0 : this.#size.begin(target.store);
     if (slots === 0) return false;
     const last = theirs.indexOf(target.group, first);
@@ -285,9 +276,7 @@ export class SlotMigration {
       attempt === 0
         ? (slot: number) => !slots.owns(slot)
         : (slot: number) => slot >= first && slot < end;
-    const members = this.#parts.replicaOf(0)?.store.nodes() ?? [];
-    const withAges = members.every((node) => node.formatVersionMax >= FeatureFormat.keyAges);
-    const walk = from.store.walkKeys({ isWanted: isWalked, keysOnly: attempt === 0, withAges });
+    const walk = from.store.walkKeys({ isWanted: isWalked, keysOnly: attempt === 0, withAges: true });
     const terms = [from.term, into.term] as const;
     const begun = { walk, from, into, store: from.store, terms, attempt, first, end };
     this.#walk = { ...begun, givenAtMs: 0, portions: 0, inFlight: 0, hasFailed: false };

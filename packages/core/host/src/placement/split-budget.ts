@@ -8,13 +8,10 @@
  * while the pair's nodes have room.
  */
 import { Code, type ControlOp } from '@cashe/codec';
-import type { GroupsState, NodeRecord, StateMachine } from '@cashe/store';
-import { upgradeLoan } from '../compat/upgrade-loans.js';
-import { outdatedMember } from '../context/version-gate.js';
+import type { GroupsState } from '@cashe/store';
 import type { Replica } from '../replica/replica.js';
 import { divideMemory, fixedShard } from './budget-plan.js';
 import type { MemoryView } from './memory-view.js';
-import { canPlan, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
 
 type Party = Pick<Replica, 'group' | 'store' | 'proposeControl' | 'memory'>;
 type SetBudget = Extract<ControlOp, { kind: 'setBudget' }>;
@@ -48,14 +45,14 @@ export class SplitBudget {
   /** By shard, the consecutive checks that found one of its nodes overbooked. */
   readonly #overbooked: Map<number, number> = new Map();
   #inFlight = 0;
-  /** Undefined while a member is too old for soft budgets. */
+  /** Undefined until the first periodic check. */
   #view: MemoryView | undefined;
   /** The pair releases memory once for each view of the nodes' memory. */
   #hasResized = false;
   /** The view may lack the keys that the source has just given to its previous partner. */
   #isViewOld = false;
 
-  observe(view: MemoryView | undefined): void {
+  observe(view: MemoryView): void {
     this.#view = view;
     this.#hasResized = this.#isViewOld = false;
   }
@@ -82,18 +79,14 @@ export class SplitBudget {
     this.#propose(shard, { ...setBudget(slots, partner, pool), isSoft: true });
   }
 
-  /**
-   * Returns true if the next slots may move. Otherwise it is setting up the two budgets. While a
-   * member is too old for budgets, the limits follow the slots.
-   */
-  prepare(source: Party, target: Party, members: readonly NodeRecord[]): boolean {
+  /** Returns true if the next slots may move. Otherwise it is setting up the two budgets. */
+  prepare(source: Party, target: Party): boolean {
     if (this.#inFlight > 0) return false;
     if (source.store.slots.state.grant?.partner !== target.group) {
       const slots = source.store.slots.budget;
       const pool = slots + target.store.slots.budget;
       // A source that has given up everything gets slots back if that is cancelled.
       const control = setBudget(Math.max(1, slots), target.group, pool);
-      if (outdatedMember(members, control) !== undefined) return true;
       this.#isViewOld = true;
       this.#propose(source, control);
       return false;
@@ -201,17 +194,6 @@ export class SplitBudget {
       // No plan covers group 0, which gets all memory back after a cancelled first split.
       this.#propose(source, setBudget(0));
     }
-  }
-
-  /** Moves memory while a member is too old for plans; see compat/upgrade-loans.ts. */
-  lend(shard: Party, meta: StateMachine, reported: Reports): void {
-    if (canPlan(meta)) return;
-    const slots = upgradeLoan({ group: shard.group, budget: shard.store.slots.budget }, meta, {
-      nodes: shardsByNode(meta),
-      perNode: nodeBudget(meta),
-      reported,
-    });
-    if (slots !== undefined && this.#inFlight === 0) this.#propose(shard, setBudget(slots));
   }
 
   #propose(replica: Party, control: SetBudget, done?: () => void): void {

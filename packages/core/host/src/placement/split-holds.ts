@@ -6,7 +6,6 @@
  */
 import { allowsAutoSplit, Code, describeSplitHolds, settingRules } from '@cashe/codec';
 import { hasOneShard } from '@cashe/store';
-import { outdatedMember } from '../context/version-gate.js';
 import type { Clock, Logger } from '../ports.js';
 import type { Replica } from '../replica/replica.js';
 
@@ -54,7 +53,7 @@ export class HoldRecorder {
   readonly #log: Logger;
   /**
    * Bit set of the reported reasons to block splits. They take effect at once, without waiting for
-   * their log entry, because that entry cannot be written until a rolling upgrade has finished.
+   * their log entry.
    */
   #reported = 0;
   #isRecording = false;
@@ -96,7 +95,6 @@ export class HoldRecorder {
     if (holds === 0 || this.#isRecording || !isSettled) return;
     const changes = { splitHolds: store.settings().splitHolds | holds };
     const control = { kind: 'changeSettings', changes, revision: 0 } as const;
-    if (outdatedMember(store.nodes(), control) !== undefined) return;
     this.#isRecording = this.#meta.proposeControl(control, Infinity, ({ code }) => {
       this.#isRecording = false;
       if (code === Code.OK) this.step();

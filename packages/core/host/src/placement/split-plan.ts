@@ -1,19 +1,5 @@
 /** Describes what a split would do: which keys stay together, and how large each shard becomes. */
-import {
-  Code,
-  databaseOfStored,
-  decodeKeyUse,
-  describeSplitHolds,
-  FeatureFormat,
-  groupsToApply,
-  groupText,
-  hashTag,
-  joinKeyGroups,
-  KeyGroups,
-  keyOfStored,
-  quantity,
-  SplitHold,
-} from '@cashe/codec';
+import { Code, databaseOfStored, decodeKeyUse, groupsToApply, groupText, hashTag, joinKeyGroups, KeyGroups, keyOfStored, quantity, SplitHold } from '@cashe/codec';
 import { hasOneShard, type StateMachine, shardsOf, splitRanges } from '@cashe/store';
 import { findingsOf } from '../compat/all-groups.js';
 import { rejection } from '../control/rejection.js';
@@ -153,9 +139,5 @@ function skewWarnings({ keyGroups, shards }: Pick<SplitPlan, 'keyGroups' | 'shar
 function holdWarnings(meta: Meta): string[] {
   if (!hasOneShard(meta.groups())) return [];
   const served = SplitHold.REDIS_PORT | SplitHold.SPANNED_SLOTS;
-  const older = meta.nodes().filter((node) => node.formatVersionMax < FeatureFormat.keyGroups);
-  return [
-    ...describeSplitHolds(meta.settings().splitHolds & ~served),
-    ...older.map(({ nodeId }) => `no key groups are learned until node ${nodeId} is upgraded`),
-  ];
+  return [...describeSplitHolds(meta.settings().splitHolds & ~served)];
 }

@@ -23,7 +23,6 @@ import {
   shardsOf,
 } from '@cashe/store';
 import { withheldWarnings } from '../compat/all-groups.js';
-import { outdatedMember } from '../context/version-gate.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import type { NodeMemory } from '../node-memory.js';
@@ -288,11 +287,6 @@ export class Splits {
     const { store } = this.#meta;
     const shards = shardsOf(store.groups()).length;
     const into = this.#partCount(call);
-    const plain = { kind: 'splitGroup', group, into, nodeUids } as const;
-    // The `isAutomatic` flag lets the state machine reject the split if automatic splits have been
-    // disabled. Omit the flag while any member runs a release that cannot decode it. That is safe,
-    // because the settings that disable them cannot be changed until every member is upgraded.
-    const marked = { ...plain, ...(isAutomatic && { isAutomatic }) };
     // A split that the cluster would have made without its hold is not the operator's choice.
     const isDue =
       shards === 1 &&
@@ -303,8 +297,9 @@ export class Splits {
       nodesMax: 0,
     };
     const reused = this.#reusable().slice(0, into - 1);
-    const full = { ...marked, choice, ...(reused.length > 0 && { reused }) };
-    return [full, marked].find((one) => !outdatedMember(store.nodes(), one)) ?? plain;
+    // With `isAutomatic`, the state machine rejects the split if automatic ones have been disabled.
+    const optional = { ...(isAutomatic && { isAutomatic }), ...(reused.length > 0 && { reused }) };
+    return { kind: 'splitGroup', group, into, nodeUids, choice, ...optional };
   }
 
   /** The retired shards that have a leader. */

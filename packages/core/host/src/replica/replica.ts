@@ -131,7 +131,7 @@ export class Replica implements ReplicaView {
     return this.#store;
   }
   get limits(): DerivedLimits {
-    return this.#limits.of(this.#store.settings(), this.#context.members());
+    return this.#limits.of(this.#store.settings());
   }
   get proposer(): Proposer {
     return this.leadership.proposer;

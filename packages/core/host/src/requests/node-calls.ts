@@ -3,28 +3,7 @@
  * a follower that can serve the read, and otherwise forwards it to the leader. A forwarded request
  * is forwarded again only if it is on a detour, and only its originator retries it.
  */
-import {
-  type AccessPolicy,
-  batchBytes,
-  type CloseSession,
-  Code,
-  Consistency,
-  FeatureFormat,
-  fillBlanks,
-  type GroupLeader,
-  isOpenPolicy,
-  type OpenSession,
-  type OpRejection,
-  type Origin,
-  Outcome,
-  type ReadBatch,
-  type ReadResponse,
-  type SessionCallResponse,
-  type SpanId,
-  SplitHold,
-  type WriteBatch,
-  type WriteResponse,
-} from '@cashe/codec';
+import { type AccessPolicy, batchBytes, type CloseSession, Code, Consistency, fillBlanks, type GroupLeader, isOpenPolicy, type OpenSession, type OpRejection, type Origin, Outcome, type ReadBatch, type ReadResponse, type SessionCallResponse, type SpanId, SplitHold, type WriteBatch, type WriteResponse } from '@cashe/codec';
 import { namedShard } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import { type Changes, changesOf } from '../access/audited-changes.js';
@@ -32,7 +11,7 @@ import { originAt } from '../access/quotas.js';
 import type { Admin } from '../admin/admin.js';
 import { RETRYABLE, retryAdminCall } from '../admin/admin-retry.js';
 import type { KeyFeed } from '../caching/key-feed.js';
-import { outdatedLeader, upgradeFirst } from '../context/version-gate.js';
+import { olderThan } from '../context/version-gate.js';
 import { makeRoomToCopy, type NodeMemory } from '../node-memory.js';
 import type { Pause, PauseRequest, Pauses } from '../pauses/pauses.js';
 import type {
@@ -127,7 +106,7 @@ export class NodeCalls implements Calls {
   }
   outdatedMember(format: number): string | undefined {
     const nodes = this.#cluster?.replicas.get(0)?.store.nodes();
-    return nodes?.find(({ formatVersionMax }) => formatVersionMax < format)?.nodeId;
+    return nodes && olderThan(nodes, format)?.nodeId;
   }
   leadership(group: number): ReturnType<Calls['leadership']> {
     const replica = this.#cluster?.replicas.get(group);
@@ -419,8 +398,7 @@ export class NodeCalls implements Calls {
       const open = (at: SpanId | undefined): (() => void) =>
         openBackup(target.replica, clock, clock.nowMs() + remainingMs, done, at);
       if (cut !== 'new') return open(group === 0 ? undefined : cut);
-      const hasSpans = group > 0 && this.outdatedMember(FeatureFormat.spans) === undefined;
-      return hasSpans ? this.#atNewCut(target.replica, open, done) : open(undefined);
+      return group > 0 ? this.#atNewCut(target.replica, open, done) : open(undefined);
     } else
       done({ kind: 'rejected', code: Code.NOT_LEADER, message: this.#notLeaderMessage(group) });
     return () => undefined;
@@ -465,10 +443,7 @@ export class NodeCalls implements Calls {
       hop,
       Code.WRONG_GROUP,
     );
-    const older = outdatedLeader(call, this.#cluster?.replicas.get(0));
-    if (older !== undefined) {
-      done(adminRejection(Code.INVALID_ARGUMENT, Outcome.NOT_COMMITTED, upgradeFirst(older)));
-    } else if (target.kind === 'rejected') {
+    if (target.kind === 'rejected') {
       done(adminRejection(target.code, Outcome.NOT_COMMITTED, target.message));
     } else if (target.kind === 'local') {
       this.#executeAdmin(call, requester, done);

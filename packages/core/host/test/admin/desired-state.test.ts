@@ -1,14 +1,7 @@
 // Each shard's leader copies the meta group's settings and policy into its own log, one entry at a
 // time, and stops once they match.
 
-import {
-  Code,
-  type ControlOp,
-  FORMAT_VERSION,
-  formatVersionOf,
-  initialSettings,
-  openPolicy,
-} from '@cashe/codec';
+import { Code, type ControlOp, FORMAT_VERSION, initialSettings, openPolicy } from '@cashe/codec';
 import { createStore, encodeEntry, type NodeRecord, type StateMachine } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { fakeLogger } from '../../../../server/test/support/fake-logger.js';
@@ -18,7 +11,6 @@ import {
   type ReportedRevisions,
   type StateReplica,
 } from '../../src/admin/desired-state.js';
-import { outdatedLeader } from '../../src/context/version-gate.js';
 import type { AdminResponse } from '../../src/ports.js';
 import type { ControlResult } from '../../src/writes/writes.js';
 
@@ -112,7 +104,7 @@ describe("settings that exceed a node's memory", () => {
   });
 });
 
-describe("settings that a member's release does not support", () => {
+describe("the old record of a member that has not started since its upgrade", () => {
   const changes = { entriesMax: 7, defaultTtlMs: 1000 };
   const call = { kind: 'changeSettings', changes } as const;
   const older = {
@@ -127,38 +119,14 @@ describe("settings that a member's release does not support", () => {
     zone: '',
   };
 
-  it("are rejected with that member's name, and nothing is logged", () => {
-    const meta = new Double(0, [older]);
-    const responses: AdminResponse[] = [];
-    const caller = { origin: originOf('client/a'), deadlineMs: 9 };
-    desiredState(meta).execute(call, caller, (response) => responses.push(response));
-    const message = 'node old runs a release that does not know this: upgrade it first';
-    expect(responses).toMatchObject([{ result: 'rejected', code: Code.INVALID_ARGUMENT, message }]);
-    expect(meta.queued).toEqual([]);
-    const known = { ...call, changes: { entriesMax: 7 } };
-    desiredState(meta).execute(known, caller, (response) => responses.push(response));
-    expect(meta.queued).toHaveLength(1);
-  });
-
-  it('are omitted from the updates sent to shards', () => {
+  it('keeps no setting from the shards', () => {
     const [meta, other] = [new Double(0, [older]), new Double(1)];
-    meta.proposeControl(
-      { kind: 'changeSettings', changes: { bytesMax: 99 }, revision: 0 },
-      0,
-      () => 0,
-    );
+    desiredState(meta).execute(call, { origin: originOf('client/a'), deadlineMs: 9 }, () => 0);
     meta.apply();
     desiredState(meta).step(other);
-    expect(other.queued.map(({ control }) => formatVersionOf(control))).toEqual([1]);
+    expect(meta.store.settings()).toMatchObject(changes);
     other.apply();
     expect(other.store.settings()).toEqual(meta.store.settings());
-  });
-
-  it('are not sent to an old leader, which would apply only some of them', () => {
-    const { store } = new Double(0, [older]);
-    expect(outdatedLeader(call, { leaderId: 3, store })).toEqual(older);
-    expect(outdatedLeader(call, { leaderId: 2, store })).toBeUndefined();
-    expect(outdatedLeader({ kind: 'getSettings' }, { leaderId: 3, store })).toBeUndefined();
   });
 });
 

@@ -1,26 +1,16 @@
 // An op that a member's older release could not apply is rejected individually, naming that member.
 // Once all members support it, the entry records the format version that it needs.
-import {
-  Code,
-  DecodedOp,
-  decodeOps,
-  deriveLimits,
-  encodeTransaction,
-  OpsEncoder,
-  opFor,
-  TAGS_FORMAT,
-  tagged,
-} from '@cashe/codec';
+import { BASE_FORMAT, FORMAT_VERSION, Code, DecodedOp, deriveLimits, opFor, TAGS_FORMAT } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../../server/test/support/origins.js';
-import { knownToAll } from '../../src/context/version-gate.js';
+import { commonFormat, knownToAll } from '../../src/context/version-gate.js';
 import { hostConfig } from '../../src/host-config.js';
 import { Writes } from '../../src/writes/writes.js';
 
 const value = new Uint8Array(1);
 const known = DecodedOp.of(opFor.set('a', value, 5));
-const later = DecodedOp.of(opFor.set('b', value, 0, false, true));
+const later = DecodedOp.of({ ...opFor.set('b', value), loadToken: 'token' });
 
 function members(...formats: readonly number[]): NodeRecord[] {
   return formats.map((formatVersionMax, at) => ({
@@ -38,15 +28,25 @@ function members(...formats: readonly number[]): NodeRecord[] {
 
 it('rejects only the op that some member could not apply', () => {
   const rejected = { index: 0, code: Code.TOO_LARGE, message: 'as before' };
-  const batch = { ops: [undefined, known, later], rejections: [rejected], format: 4, weight: 3 };
+  const batch = { ops: [undefined, known, later], rejections: [rejected], format: 22, weight: 3 };
   const message = 'node n1 runs a release that does not know this: upgrade it first';
-  expect(knownToAll(batch, members(4, 3, 4))).toEqual({
+  expect(knownToAll(batch, members(22, 21, 22))).toEqual({
     ops: [undefined, known, undefined],
     rejections: [rejected, { index: 2, code: Code.INVALID_ARGUMENT, message }],
     format: 1,
     weight: 3,
   });
-  expect(knownToAll(batch, members(4, 4, 4))).toBe(batch);
+  expect(knownToAll(batch, members(22, 22, 22))).toBe(batch);
+});
+
+it('takes a member with an older record to support the base format', () => {
+  const batch = { ops: [known], rejections: [], format: BASE_FORMAT, weight: 1 };
+  expect(knownToAll(batch, members(23, 1))).toBe(batch);
+  expect([1, 21, 99].map((format) => commonFormat(members(99, format)))).toEqual([
+    BASE_FORMAT,
+    21,
+    FORMAT_VERSION,
+  ]);
 });
 
 it('logs an invalidation in the format of wildcard tags once all members have it', () => {
@@ -54,39 +54,6 @@ it('logs an invalidation in the format of wildcard tags once all members have it
   const batch = { ops, rejections: [], format: TAGS_FORMAT, weight: 1 };
   expect(knownToAll(batch, members(23, 22))).toBe(batch);
   expect(knownToAll(batch, members(23, 23)).format).toBe(23);
-});
-
-it('rejects long keys, also inside a transaction, until all members have format 17', () => {
-  const long = '{a}'.padEnd(1025, 'k');
-  const encoder = new OpsEncoder();
-  encoder.add(opFor.set(long.slice(0, -1), value));
-  encoder.add(opFor.set(long, value));
-  const conditions = [{ key: long, exists: true }];
-  encoder.add(opFor.transaction('{a}', encodeTransaction({ conditions, ops: [], elseOps: [] })));
-  const limits = deriveLimits(4096);
-  const batch = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
-  expect(knownToAll(batch, members(17, 17))).toMatchObject({ rejections: [], format: 17 });
-  expect(knownToAll(batch, members(17, 16)).rejections.map(({ index }) => index)).toEqual([1, 2]);
-});
-
-it('rejects many or long tags, also inside a transaction, until all members have format 19', () => {
-  const set = (...tags: string[]) => tagged(opFor.set('a', value), tags);
-  const encoder = new OpsEncoder();
-  encoder.add(set(...'1234567', 'é'.repeat(128)));
-  encoder.add(set(...'123456789'));
-  encoder.add(set('é'.repeat(129)));
-  const ops = [set(...'123456789')];
-  encoder.add(opFor.transaction('a', encodeTransaction({ conditions: [], ops, elseOps: [] })));
-  const limits = deriveLimits(4096);
-  const batch = decodeOps(encoder.finish(new Uint8Array(8)), { kind: 'write', limits });
-  expect(knownToAll(batch, members(19, 19))).toMatchObject({
-    rejections: [],
-    format: 19,
-    weight: 6,
-  });
-  expect(knownToAll(batch, members(19, 18)).rejections.map(({ index }) => index)).toEqual([
-    1, 2, 3,
-  ]);
 });
 
 it('gives an entry the lowest format version that supports its ops', () => {

@@ -2,7 +2,8 @@
 // states, with control ops that are applied when the test says so.
 import { Code, type ControlOp } from '@cashe/codec';
 import type { SlotState } from '@cashe/store';
-import { describe, expect, it } from '@jest/globals';
+import { beforeEach, jest, describe, expect, it } from '@jest/globals';
+import { SplitBudget } from '../../src/placement/split-budget.js';
 import { SlotMigration } from '../../src/placement/slot-migration.js';
 
 type Parts = ConstructorParameters<typeof SlotMigration>[0];
@@ -21,6 +22,9 @@ const idle = {
   room: SLOTS,
   grant: undefined,
 };
+
+// split-budget.test.ts covers the budgets.
+beforeEach(() => void jest.spyOn(SplitBudget.prototype, 'prepare').mockReturnValue(true));
 
 /** Group 1 migrates all its slots to group 2. */
 class World {
@@ -86,8 +90,7 @@ class World {
         },
       },
       groups: () => ({ split: { group: 1, parts } }),
-      // A member of an older release, so no budgets are set.
-      nodes: () => [{ formatVersionMax: 14 }],
+      nodes: () => [],
       changingKeys: () => 0,
       walkKeys: () => walk,
       accessRevision: () => 1,
@@ -215,7 +218,6 @@ it.each([
   const node = (nodeUid) => ({
     nodeUid,
     cordoned: cordoned && nodeUid === 'b',
-    formatVersionMax: 14,
   });
   const world = new World({
     groups: () => ({ split: { id: 7, group: 1, parts: [{ group: 2, first: 0, end: SLOTS }] } }),

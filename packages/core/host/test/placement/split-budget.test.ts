@@ -94,9 +94,9 @@ it('keeps the share of an overfull target whose split began before budgets exist
   });
   const [source, target] = drivers.map(leaderOf);
   const budget = new SplitBudget();
-  budget.prepare(source!, target!, []);
+  budget.prepare(source!, target!);
   source!.settle();
-  budget.prepare(source!, target!, []);
+  budget.prepare(source!, target!);
   expect(drivers.map(({ machine }) => machine.slots.state.grant?.slots)).toEqual([512, 512]);
 });
 
@@ -108,7 +108,7 @@ it('takes no memory for a new partner by a view from before their partnership', 
   const view = { resize: (_groups, _budget, need) => need };
   const budget = new SplitBudget();
   const nextPool = () => {
-    budget.prepare(source, target, []);
+    budget.prepare(source, target);
     for (const leader of [source, target]) leader.settle();
     return source.store.slots.state.grant.pool;
   };
@@ -133,7 +133,7 @@ describe.each(['prepare', 'finish'])('a full pair whose budgets are rounded in %
     const pair = drivers.map((one) => ({ ...leaderOf(one), memory: { waitingSlots: 0 } }));
     const budget = new SplitBudget();
     budget.observe({ resize: (_groups, _budget, need) => Math.min(freeSlots, Math.ceil(need)) });
-    budget.prepare(...pair, []);
+    budget.prepare(...pair);
     pair[0].settle();
     drivers[0].control(setBudget(6, 2, 10));
     drivers[1].control(setBudget(7));

@@ -1,7 +1,6 @@
-import { Code, FORMAT_VERSION, SplitHold } from '@cashe/codec';
+import { Code, SplitHold } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { anonymous, originOf } from '../../../../server/test/support/origins.js';
-import { byNode } from '../../src/requests/calls.js';
 import { HostClient } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { groupsOf, split, untilSplit } from '../support/splits.js';
@@ -25,23 +24,6 @@ const setAutoSplit = (sim, autoSplit) =>
   admin(sim, { kind: 'changeSettings', changes: { autoSplit } });
 
 const holdsOf = (node) => node.replica.store.settings().splitHolds;
-
-/** Announces the newest log format that the member can read, as a node does at startup. */
-function announce(sim, { nodeId, nodeUid }, formatVersionMax) {
-  const call = {
-    kind: 'addMember',
-    nodeId,
-    nodeUid,
-    clientAddress: `${nodeId}:3000`,
-    raftAddress: `${nodeId}:4000`,
-    formatVersionMax,
-    zone: '',
-    clusterId: '',
-    rejoin: false,
-    roomBytes: 0,
-  };
-  return admin(sim, call, byNode(nodeId));
-}
 
 describe('cluster.auto_split', () => {
   it('holds splits for an old client of a follower, across a restart, until it is on', async () => {
@@ -68,17 +50,6 @@ describe('cluster.auto_split', () => {
     follower.calls.oldClientConnected(anonymous);
     await sim.time.until(() => holdsOf(follower) !== 0, 10_000, 'the hold');
     expect(holdsOf(follower)).toBe(SplitHold.OLD_CLIENT);
-  });
-
-  it('holds splits during a rolling upgrade, and records the hold after it', async () => {
-    const { sim, leader, follower, joiner } = await start();
-    await announce(sim, follower, 14);
-    leader.calls.oldClientConnected(anonymous);
-    await sim.join(joiner);
-    await sim.time.run(longEnoughMs);
-    expect([groupsOf(sim).count, holdsOf(leader)]).toEqual([1, 0]);
-    await announce(sim, follower, FORMAT_VERSION);
-    await sim.time.until(() => holdsOf(follower) !== 0, 5_000, 'the hold');
   });
 
   it('rejects an automatic split that reaches the log after the hold', async () => {

@@ -1,19 +1,6 @@
 /** What the evaluator needs from the node and from the caller. */
 
-import {
-  type Bytes,
-  type CommandArgs,
-  type Digest,
-  type KeyGroups,
-  type KeyPage,
-  type KeyView,
-  LARGE_FORMAT,
-  type NewEffect,
-  type Reply,
-  type ShardReply,
-  type StoredValue,
-  type UsedKey,
-} from '@cashe/codec';
+import { type Bytes, type CommandArgs, type Digest, type KeyGroups, type KeyPage, type KeyView, type NewEffect, type Reply, type ShardReply, type StoredValue, type UsedKey } from '@cashe/codec';
 import type { EventClass } from '../command.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 import type { LoadObserver } from './invalidations.js';
@@ -154,8 +141,3 @@ export type Publication =
       readonly database: number;
       readonly key: Bytes;
     };
-
-/** Whether some member's release is from before large keys, values and commands. */
-export function hasOldMember(environment: Environment): boolean {
-  return environment.outdatedMember?.(LARGE_FORMAT) !== undefined;
-}

@@ -688,6 +688,10 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return this.environment.subscribers(channel, isSharded);
   }
 
+  useFormat(format: number): void {
+    if (format > this.format) this.format = format;
+  }
+
   tryFormat(format: number): boolean {
     if (format <= this.format) return true;
     if (this.environment.outdatedMember?.(format) !== undefined) return false;

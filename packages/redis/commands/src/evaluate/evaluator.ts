@@ -3,28 +3,7 @@
  * writes of those before it. The store is not changed; the caller logs the buffered writes. See
  * docs/internals/commands.md.
  */
-import {
-  type Bytes,
-  type CommandRequest,
-  type CommandResult,
-  type CommandUnit,
-  type Crossing,
-  type EffectList,
-  type EncodedReply,
-  encodeLargeReply,
-  encodeReply,
-  errorReply,
-  FeatureFormat,
-  type HeldReplies,
-  isSmallReply,
-  type LentReply,
-  limitSource,
-  PIECE_DIGEST_BYTES,
-  type ReplyMemory,
-  ReplyShortener,
-  type ScriptWrites,
-  type StoredValue,
-} from '@cashe/codec';
+import { type Bytes, type CommandRequest, type CommandResult, type CommandUnit, type Crossing, type EffectList, type EncodedReply, encodeLargeReply, encodeReply, errorReply, type HeldReplies, isSmallReply, type LentReply, PIECE_DIGEST_BYTES, type ReplyMemory, ReplyShortener, type ScriptWrites, type StoredValue } from '@cashe/codec';
 import { isWrite } from '../command.js';
 import { CommandError, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX, STEPS_MAX } from '../limits.js';
@@ -32,7 +11,7 @@ import { SCRIPT_KEYS } from '../scripts/invocation.js';
 import type { Speculation } from '../scripts/speculation.js';
 import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
-import { type Environment, hasOldMember, type Publication } from './environment.js';
+import { type Environment, type Publication } from './environment.js';
 import { Evaluation, type KeyChange, OutputTooLarge, type RequestContext } from './evaluation.js';
 import { runOnce } from './idempotent-unit.js';
 import { OpUnit } from './op-unit.js';
@@ -303,8 +282,7 @@ export class Evaluator {
 
   /** The node of a Redis connection does not know whether the code of a function publishes. */
   #reportsSilence({ connection, units }: CommandRequest): boolean {
-    if (!connection || !units.some(callsFunction)) return false;
-    return this.#environment.outdatedMember?.(FeatureFormat.scriptWrites) === undefined;
+    return Boolean(connection) && units.some(callsFunction);
   }
 
   /** Returns the shortener for one result. Its hashing counts as work. */
@@ -339,7 +317,6 @@ export class Evaluator {
     hasWritten: boolean,
   ): ScriptWrites | undefined {
     if (units.length > 1 || !isScript(units[0]!) || reply[0] !== '-') return undefined;
-    if (this.#environment.outdatedMember?.(FeatureFormat.scriptWrites)) return undefined;
     return hasWritten ? 'kept' : 'none';
   }
 
@@ -355,10 +332,9 @@ export class Evaluator {
     return this.#overlay.publications.splice(0);
   }
 
-  /** Undefined while a member's release cannot run every unit across shards. */
   #crossing(): Crossing | undefined {
-    const { group = 0, outdatedMember, ownsSlot } = this.#environment;
-    if (ownsSlot === undefined || outdatedMember?.(FeatureFormat.gathering)) return undefined;
+    const { group = 0, ownsSlot } = this.#environment;
+    if (ownsSlot === undefined) return undefined;
     return { shard: group, bounds: ownedBounds(ownsSlot) };
   }
 
@@ -407,7 +383,7 @@ export class Evaluator {
           : runOnce(evaluation, caller, unit, this.#replyTo.bind(this, unit));
       const bytes =
         FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
-      if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax, this.#environment));
+      if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax));
       if (typeof reply === 'string') this.#chargeCopies(bytes, budget);
       if (evaluation.wasChecked) budget.workLimit?.finished?.();
       return reply;
@@ -416,7 +392,7 @@ export class Evaluator {
       this.#overlay.rollBack(savepoint);
       if (error instanceof ForeignKey || error instanceof NeedsLongRun) return error;
       if (error instanceof OutputTooLarge || isStringTooLong(error)) {
-        return encodeReply(errorReply(tooLarge(bytesMax, this.#environment)), protocol);
+        return encodeReply(errorReply(tooLarge(bytesMax)), protocol);
       }
       // Stopping a script resets the interpreter, which its step count does not show.
       if (error instanceof LimitError) {
@@ -538,10 +514,9 @@ function hasManyKeys(unit: CommandUnit): boolean {
   );
 }
 
-function tooLarge(bytesMax: number, environment: Environment): Bytes {
-  const source = limitSource('reply', hasOldMember(environment));
+function tooLarge(bytesMax: number): Bytes {
   return (
-    `ERR the reply and the changes exceed ${bytesMax} bytes (${source}), ` +
+    `ERR the reply and the changes exceed ${bytesMax} bytes (cache.max_reply_bytes), ` +
     `so nothing has changed: ${ADVICE}`
   );
 }

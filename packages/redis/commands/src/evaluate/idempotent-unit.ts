@@ -32,9 +32,7 @@ export function runOnce(
 ): Bytes {
   const { overlay } = evaluation;
   const token = unit.idempotency!;
-  if (!evaluation.tryFormat(FeatureFormat.idempotency)) {
-    throw new LimitError('ERR a node runs a release without idempotency keys: upgrade it first');
-  }
+  evaluation.useFormat(FeatureFormat.idempotency);
   evaluation.stepsUsed += RECORD_STEPS;
   const write = new IdempotentWrite(recordsOf(evaluation), principal, token);
   // A Session client can choose its tokens, and so name the record of a key-value op.
@@ -63,9 +61,7 @@ function omitsFields(evaluation: Evaluation, unit: CommandUnit, key: Bytes, repl
   if (protocol !== 3 || !deliversEntries(unit)) return false;
   const bytesLeft = overlay.idempotencyBytesLeft(key, RecordPool.ALLOWANCE) - reply.length;
   const isShort = bytesLeft < overlay.idempotencyBytesLeft(key, RecordPool.SPARE);
-  return (
-    (isShort || reply.length > COPIED_BYTES_MAX) && evaluation.tryFormat(FeatureFormat.recordPools)
-  );
+  return isShort || reply.length > COPIED_BYTES_MAX;
 }
 
 function recordsOf(evaluation: Evaluation): IdempotencyRecords {

@@ -30,7 +30,6 @@ import {
 import type { Collection, Expiry, Keyspace } from '../command.js';
 import { CommandError, WRONG_TYPE } from '../errors.js';
 import { BYTES_PER_STEP, STEPS_PER_ACCESS, STEPS_PER_EDIT } from '../limits.js';
-import { hasOldMember } from './environment.js';
 import { type KeyspaceUser, OpenCollection } from './open-collection.js';
 import type { Overlay } from './overlay.js';
 import { copyOf, draftOf, PatchedValue, stringValue, withExpiry } from './values.js';
@@ -113,26 +112,16 @@ export class OverlayKeyspace implements Keyspace {
     const stored = this.#stored(key);
     const old = this.#use(stored, 'string');
     const isLarge = Math.max(old?.dataBytes ?? 0, offset + bytes.length) >= EDITABLE_BYTES_MIN;
-    const isInPlace = isLarge && this.#enableEdits();
+    // The first entry of this format makes a shard store large strings so that it can edit them.
+    if (isLarge) this.#user.useFormat(FeatureFormat.stringEdits);
     if (old === undefined) {
       this.put(key, '\0'.repeat(offset) + bytes, 'default');
       return;
     }
     const overlay = this.#overlay;
-    const copiedBytes = overlay.patch(stored, old, offset, bytes, isInPlace);
-    // Older releases copy the whole string for every patch.
-    const hasOlder = hasOldMember(this.#user.environment);
-    const chargedBytes = Math.max(copiedBytes, hasOlder ? old.dataBytes : 0);
-    this.#user.charge(STEPS_PER_ACCESS + chargedBytes / BYTES_PER_STEP);
+    const copiedBytes = overlay.patch(stored, old, offset, bytes, isLarge);
+    this.#user.charge(STEPS_PER_ACCESS + copiedBytes / BYTES_PER_STEP);
     checkCharge(overlay, stored, overlay.lookup(stored, false)!);
-  }
-
-  /** The first entry of this format makes a shard store large strings so that it can edit them. */
-  #enableEdits(): boolean {
-    const format = FeatureFormat.stringEdits;
-    if (this.#user.environment.outdatedMember?.(format) !== undefined) return false;
-    this.#user.requireFormat(format, 'edits in place');
-    return true;
   }
 
   delete(key: Bytes): boolean {
@@ -195,7 +184,7 @@ export class OverlayKeyspace implements Keyspace {
     if (needsRoomForStalePeriod(tags)) {
       this.#user.requireFormat(FeatureFormat.lateTags, 'a stale period on a key with so many tags');
     } else if (exceedsOldTagLimits(tags)) {
-      this.#user.requireFormat(FeatureFormat.manyTags, 'more than 8 tags, or tags above 256 bytes');
+      this.#user.useFormat(FeatureFormat.manyTags);
     }
     const copiedBytes = old.type === 'string' ? old.dataBytes : 0;
     this.#user.charge(STEPS_PER_EDIT * (1 + tags.length) + copiedBytes / BYTES_PER_STEP);
@@ -328,7 +317,7 @@ export class OverlayKeyspace implements Keyspace {
     if (length > KEY_BYTES_MAX) {
       throw new CommandError(`ERR the key has ${length} bytes, more than ${KEY_BYTES_MAX}`);
     }
-    this.#user.requireFormat(LARGE_FORMAT, `keys of more than ${SHORT_KEY_BYTES_MAX} bytes`);
+    this.#user.useFormat(LARGE_FORMAT);
     this.#user.charge(length / KEY_BYTES_PER_STEP);
   }
 

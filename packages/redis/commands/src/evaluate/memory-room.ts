@@ -37,7 +37,7 @@ interface Evaluation {
   readonly mayTakeElsewhere: boolean;
   readonly isRestoring: boolean;
   readonly isKeyValueOp: boolean;
-  tryFormat(format: number): boolean;
+  useFormat(format: number): void;
 }
 
 /** What one unit's writes do to the cache. */
@@ -247,8 +247,8 @@ export class MemoryRoom {
     const { bytes, entries } = growth;
     this.#need(bytes + growth.ownBytes, entries + growth.ownEntries);
     const hasOnlyTtls = view.evictsOnlyTtls && this.#isNearlyFull && Math.max(bytes, entries) <= 0;
-    const isSpared = hasOnlyTtls && this.#evaluation.tryFormat(FeatureFormat.ttlShare);
-    const getsHalf = (this.#backlog.fillsCache || isSpared) && growth.isBookkeeping;
+    if (hasOnlyTtls) this.#evaluation.useFormat(FeatureFormat.ttlShare);
+    const getsHalf = (this.#backlog.fillsCache || hasOnlyTtls) && growth.isBookkeeping;
     const share = hasTaken || isRestoring ? 1 : getsHalf ? 1 / 2 : 0;
     if (!this.#fits(growth, share)) {
       if (growth.pushes && this.#isNearlyFull) this.#backlog.fillsCache = true;
@@ -277,8 +277,8 @@ export class MemoryRoom {
     const fitsBytes = bytes + ownBytes <= this.#bytesLeft;
     const fitsEntries = entries + ownEntries <= this.#entriesLeft;
     if (fitsBytes && fitsEntries && !this.#isNearlyFull) return true;
-    // Until all members have the share, a rejection would stop workers that record their jobs.
-    if (!this.#evaluation.tryFormat(FeatureFormat.ttlShare) || !needsRoom) return true;
+    this.#evaluation.useFormat(FeatureFormat.ttlShare);
+    if (!needsRoom) return true;
     const { reserveBytes, reserveEntries } = this.#overlay.view;
     if (!fitsBytes && ownBytes > reserveBytes / 2) return false;
     return fitsEntries || ownEntries <= reserveEntries / 2;
@@ -313,7 +313,7 @@ export class MemoryRoom {
     const { view } = overlay;
     const wasLock = view.lookup(key, false)?.isLock === true;
     if (!wasLock && !this.#evaluation.mayLock) return;
-    if (!this.#evaluation.tryFormat(FeatureFormat.consumerLocks)) return;
+    this.#evaluation.useFormat(FeatureFormat.consumerLocks);
     const { dataBytes, expireAtMs, value } = overlay.lookup(key, false)!;
     overlay.record(EffectKind.PUT, key, '', value, expireAtMs - view.nowMs, 1);
     if (wasLock) return;

@@ -18,7 +18,7 @@ import type { KeyspaceUser } from './open-collection.js';
 import { stringValue, withExpiry } from './values.js';
 import { checkCharge, expiryAfter } from './write-limits.js';
 
-type Context = KeyspaceUser & Pick<CommandContext, 'keyspace' | 'notify'>;
+type Context = KeyspaceUser & Pick<CommandContext, 'keyspace' | 'notify' | 'tryFormat'>;
 
 /** A value that an op reads is copied several times. */
 const READ_BYTES_PER_STEP = 100;

@@ -39,8 +39,7 @@ export interface KeyspaceUser {
   /** Whether new collections get the plain layout, even if the cluster knows the compact one. */
   readonly isPlain: boolean;
   charge(steps: number): void;
-  /** Raises the log format of the writes, unless a member does not support it. */
-  tryFormat(format: number): boolean;
+  useFormat(format: number): void;
   requireFormat(format: number, feature: string): void;
   /** Called for every key that is accessed. Throws if its slot is not allowed. */
   useKey(key: Bytes, database: number): void;
@@ -165,8 +164,11 @@ export class OpenCollection implements Collection {
     this.#user.charge(
       STEPS_PER_EDIT + searchSteps(element) + (element.length + value.length) / BYTES_PER_STEP,
     );
-    const quiet = isQuiet && this.#user.tryFormat(FeatureFormat.quietWrites) ? 1 : 0;
-    if (quiet === 1) overlay.markQuiet(this.#key);
+    const quiet = isQuiet ? 1 : 0;
+    if (isQuiet) {
+      this.#user.useFormat(FeatureFormat.quietWrites);
+      overlay.markQuiet(this.#key);
+    }
     const draft = this.#editable();
     const isAdded = draft.put(element, value);
     this.#chargeScattered(draft.elements);
@@ -233,7 +235,8 @@ export class OpenCollection implements Collection {
     if (value !== undefined) return overlay.editable(this.#key, value);
     const ttlMs = environment.defaultTtlMs;
     const typeNumber = valueTypes.indexOf(this.#type);
-    const isCompact = !this.#user.isPlain && this.#user.tryFormat(FeatureFormat.compactCollections);
+    const isCompact = !this.#user.isPlain;
+    if (isCompact) this.#user.useFormat(FeatureFormat.compactCollections);
     const mark = isCompact ? COMPACT_MARK : '';
     overlay.record(EffectKind.CREATE, this.#key, '', mark, ttlMs, typeNumber);
     const draft = new Draft(overlay.view.emptyMap(this.#type, isCompact));

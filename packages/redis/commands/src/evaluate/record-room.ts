@@ -13,7 +13,7 @@ import type { Overlay, Savepoint } from './overlay.js';
 export interface RecordWriter {
   readonly overlay: Overlay;
   readonly hasTaken: boolean;
-  tryFormat(format: number): boolean;
+  useFormat(format: number): void;
 }
 
 interface NewRecords {
@@ -31,8 +31,8 @@ export function admitRecords(
   const { overlay } = writer;
   const { view } = overlay;
   const bytesLeft = (pool: RecordPool): number => overlay.idempotencyBytesLeft(key, pool);
-  const hasPools = writer.tryFormat(FeatureFormat.recordPools);
-  if (resultBytes > resultBytesMax(hasPools)) {
+  writer.useFormat(FeatureFormat.recordPools);
+  if (resultBytes > resultBytesMax(true)) {
     throw new LimitError(`OOM ${idempotencyErrors.IDEMPOTENCY_RESULT_TOO_LARGE}`);
   }
   if (bytes <= bytesLeft(RecordPool.ALLOWANCE)) return RecordPool.ALLOWANCE;
@@ -51,6 +51,6 @@ export function admitRecords(
   // The other half of the consumers' reserve stays free for their own writes.
   const reserveBytes = writer.hasTaken ? view.reserveBytes / 2 : 0;
   const pool = overflowPool(demand, { bytesLeft, cacheBytes, reserveBytes });
-  if (hasPools && pool !== undefined) return pool;
+  if (pool !== undefined) return pool;
   throw new LimitError(`OOM ${idempotencyErrors.IDEMPOTENCY_MEMORY_FULL}`);
 }

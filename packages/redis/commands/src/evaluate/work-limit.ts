@@ -32,9 +32,9 @@ export const ADVICE: string =
   'or for reads use SCAN, HSCAN, SSCAN, ZSCAN, a COUNT or a smaller range';
 
 /** The error of a unit that needs more than the short budget, where no long run is possible. */
-export function overShortBudget(remedy: string = ADVICE): LimitError {
+function overShortBudget(): LimitError {
   const budget = `work budget of about ${STEPS_MAX / STEPS_PER_MS} ms`;
-  return new LimitError(`ERR the command exceeds its ${budget} and has changed nothing: ${remedy}`);
+  return new LimitError(`ERR the command exceeds its ${budget} and has changed nothing: ${ADVICE}`);
 }
 
 /** Allows only the short budget. */

@@ -1,7 +1,7 @@
 /** The limits on a written value's size and expiry. */
-import { type Bytes, INTEGER_MAX, limitSource, type StoredValue } from '@cashe/codec';
+import { type Bytes, INTEGER_MAX, type StoredValue } from '@cashe/codec';
 import { CommandError, LimitError } from '../errors.js';
-import { type Environment, hasOldMember } from './environment.js';
+import { type Environment } from './environment.js';
 import type { Overlay } from './overlay.js';
 
 export function expiryAfter({ view }: Overlay, ttlMs: number): number {
@@ -15,7 +15,7 @@ export function checkSize(
 ): void {
   const bytesMax = environment.valueBytesMax + overheadBytes;
   if (bytes <= bytesMax) return;
-  const limit = `${bytesMax} bytes (${limitSource('value', hasOldMember(environment))})`;
+  const limit = `${bytesMax} bytes (cache.max_value_bytes)`;
   throw new CommandError(`ERR string exceeds maximum allowed size of ${limit}`);
 }
 

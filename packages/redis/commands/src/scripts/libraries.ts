@@ -84,7 +84,7 @@ function save(context: CommandContext, table: LibraryTable): void {
   if (bytes > TABLE_BYTES_MAX) {
     throw new CommandError(`ERR the function libraries would exceed ${TABLE_BYTES_MAX} bytes`);
   }
-  context.requireFormat(LIBRARIES_FORMAT, 'functions');
+  context.useFormat(LIBRARIES_FORMAT);
   context.setLibraries(table);
 }
 

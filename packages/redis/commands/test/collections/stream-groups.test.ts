@@ -117,15 +117,6 @@ describe('the times of a consumer', () => {
       [1, -1],
     ]);
   });
-
-  it('are one time while a member runs an older release', () => {
-    const server = withPending(1);
-    poll(server, 'a');
-    server.environment = { outdatedMember: (format) => (format > 17 ? 'old' : undefined) };
-    server.nowMs += 1000;
-    poll(server, 'a');
-    expect(timesOf(server)).toEqual([[0, 0]]);
-  });
 });
 
 describe('a command that finds nothing', () => {
@@ -141,16 +132,10 @@ describe('a command that finds nothing', () => {
     return server;
   }
 
-  it.each(finds)('writes quietly, unless a member runs an older release: %s', (command) => {
-    const quiet = [undefined, 'old'].map((member) => {
-      const server = drained();
-      server.environment = { outdatedMember: (format) => (format > 18 ? member : undefined) };
-      return server
-        .send([unitOf(command.split(' '))])
-        .changes.flatMap((change) => decodeEffects(bytesOfBinary(change)))
-        .map(isQuietEffect);
-    });
-    expect(quiet).toEqual([[true], [false]]);
+  it.each(finds)('writes quietly: %s', (command) => {
+    const { changes } = drained().send([unitOf(command.split(' '))]);
+    const effects = changes.flatMap((change) => decodeEffects(bytesOfBinary(change)));
+    expect(effects.map(isQuietEffect)).toEqual([true]);
   });
 
   it.each([

@@ -15,7 +15,6 @@ it.each([
   ['the cache is full', { view: { bytesLeft: 0 } }, /^-OOM/],
   ['its record does not fit', { view: { idempotencyBytesLeft: () => 200 } }, /^-OOM no memory/],
   ['a permission is missing', { authorizer: { check: () => 'no' } }, /^-NOPERM/],
-  ['a member is too old', { environment: { outdatedMember: () => 'old' } }, /upgrade/],
 ])('neither runs nor records a command if %s', (_, state, error) => {
   const { changes, replies } = Object.assign(new ModelServer(), state).send([add]);
   expect(replies[0]).toMatch(error);

@@ -87,13 +87,10 @@ describe('in a full cache', () => {
     expect(round(...reads).map(([[, entries]]) => entries.length)).toEqual([2, 2]);
   });
 
-  it("stores a consumer's expiring key as a lock only if all members know that effect", () => {
-    const locksOf = (environment) => {
-      const { server } = fullServer({ evictsOnlyTtls: true }, environment);
-      const { changes } = send(server, transaction('LPOP list', 'SET lock token PX 9000'));
-      const effects = decodeEffects(bytesOfBinary(changes[0]));
-      return effects.filter(({ first, second }) => first === 9000 && second === 1).length;
-    };
-    expect([locksOf({}), locksOf({ outdatedMember: () => 'old' })]).toEqual([1, 0]);
+  it("stores a consumer's expiring key as a lock", () => {
+    const { server } = fullServer({ evictsOnlyTtls: true });
+    const { changes } = send(server, transaction('LPOP list', 'SET lock token PX 9000'));
+    const effects = decodeEffects(bytesOfBinary(changes[0]));
+    expect(effects.filter(({ first, second }) => first === 9000 && second === 1)).toHaveLength(1);
   });
 });

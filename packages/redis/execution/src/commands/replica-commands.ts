@@ -110,7 +110,6 @@ export class ReplicaCommands {
         const clusterTimeMs = replica.clusterClock.stamp(this.nowMs());
         return replica.store.keyView(clusterTimeMs, undefined).lookup(key, false);
       },
-      namesWaiters: () => this.#outdatedMember(FeatureFormat.namedWaiters) === undefined,
       listen: (isWanted) => this.#keyChanges.listen(this.waiters.keyChanged, isWanted),
       keysMax: context.config.waitedKeysMax,
     });

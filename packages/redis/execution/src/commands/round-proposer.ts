@@ -1,5 +1,5 @@
 /** Evaluates a leader's queued Redis commands in rounds, and proposes each round as one entry. */
-import { COMMANDS_FORMAT, type Code } from '@cashe/codec';
+import { type Code } from '@cashe/codec';
 import type {
   BuiltEntry,
   Proposer,
@@ -36,14 +36,9 @@ export class RoundProposer {
     this.#writes = proposer.writes;
   }
 
-  /**
-   * Whether queued Redis commands are waiting to be evaluated. Always false while a member's
-   * release is too old for commands: they are then handled like other writes, and rejected by the
-   * format version check.
-   */
+  /** Whether queued Redis commands are waiting to be evaluated. */
   get areDue(): boolean {
-    if (!this.#writes.someQueued((write) => write.isEvaluated)) return false;
-    return this.#context.members().every((node) => node.formatVersionMax >= COMMANDS_FORMAT);
+    return this.#writes.someQueued((write) => write.isEvaluated);
   }
 
   get holdsLog(): boolean {

@@ -2,7 +2,7 @@
  * Decides when a leader starts its next round: at once if it has applied its whole log, and
  * otherwise early, if that is safe and likely to pay. See docs/internals/commands.md#early-rounds.
  */
-import { type Bytes, binaryOf, FeatureFormat, type KeySpan } from '@cashe/codec';
+import { type Bytes, binaryOf, type KeySpan } from '@cashe/codec';
 import {
   Pacing,
   type ReplicaCaching,
@@ -108,9 +108,7 @@ export class RoundStarts {
     const { caching, group, store } = this.#leader;
     // The meta group of a sharded cluster decides transactions across shards in its rounds.
     if (group === 0 && store.groups().count > 1) return false;
-    if (caching.keyFeed.hasWriters) return false;
-    const members = this.#context.members();
-    return members.every((node) => node.formatVersionMax >= FeatureFormat.earlyRounds);
+    return !caching.keyFeed.hasWriters;
   }
 
   readonly #isContended = (key: Bytes): boolean => {

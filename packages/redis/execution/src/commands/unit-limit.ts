@@ -1,25 +1,10 @@
 /** Limits the work of each command, transaction or script in one batch. */
-import {
-  type CommandArgs,
-  type CommandRequest,
-  type CommandUnit,
-  FeatureFormat,
-  type Origin,
-} from '@cashe/codec';
-import {
-  exceedsTime,
-  LimitError,
-  NeedsLongRun,
-  overShortBudget,
-  overTime,
-  STEPS_MAX,
-  type WorkLimit,
-} from '@cashe/commands';
+import { type CommandArgs, type CommandRequest, type CommandUnit, type Origin } from '@cashe/codec';
+import { exceedsTime, LimitError, NeedsLongRun, overTime, STEPS_MAX, type WorkLimit } from '@cashe/commands';
 import { type LongRun, signatureOf } from '@cashe/host/executor';
-import type { NodeRecord } from '@cashe/store';
 import type { CommandContext } from '../command-ports.js';
 
-type Context = Pick<CommandContext, 'clock' | 'commands' | 'longRuns' | 'members'>;
+type Context = Pick<CommandContext, 'clock' | 'commands' | 'longRuns'>;
 
 /**
  * The short budget in time, for work that is slower than its steps suggest. It applies only from
@@ -27,8 +12,6 @@ type Context = Pick<CommandContext, 'clock' | 'commands' | 'longRuns' | 'members
  */
 const SHORT_MS_MAX = 50;
 const TIMED_STEPS_MIN = 20_000;
-/** Without long runs, the short budget decides whether a command fails, so it is more lenient. */
-const UNANNOUNCED_MS_MAX = 250;
 
 const OUT_OF_MEMORY =
   'ERR the command exceeds its work budget and has changed nothing: it needs more memory than ' +
@@ -37,8 +20,6 @@ const OUT_OF_MEMORY =
 interface Attempt {
   readonly unit: CommandUnit;
   readonly sinceMs: number;
-  /** Why the unit may not have a long run. */
-  readonly rejection: LimitError | undefined;
 }
 
 export class UnitLimit implements WorkLimit {
@@ -60,7 +41,7 @@ export class UnitLimit implements WorkLimit {
     const { longUnits } = this.#context.longRuns;
     if (longUnits.isEmpty || first === undefined) return true;
     const signature = signatureOf(this.#origin, connection, first);
-    if (!longUnits.has(signature) || this.#olderMember() !== undefined) return true;
+    if (!longUnits.has(signature)) return true;
     const mayRun = this.#run?.isFreeFor(signature) === true;
     if (mayRun) longUnits.delete(signature);
     else longUnits.add(signature);
@@ -69,14 +50,11 @@ export class UnitLimit implements WorkLimit {
 
   check(unit: CommandUnit, steps: number, pendingSteps: number): void {
     const { clock, longRuns } = this.#context;
-    if (this.#attempt?.unit !== unit) this.#attempt = this.#begin(unit);
-    const { sinceMs, rejection } = this.#attempt;
-    const elapsedMs = clock.nowMs() - sinceMs;
+    if (this.#attempt?.unit !== unit) this.#attempt = { unit, sinceMs: clock.nowMs() };
+    const elapsedMs = clock.nowMs() - this.#attempt.sinceMs;
     const run = this.#run;
     if (run?.unit !== unit) {
-      const msMax = rejection === undefined ? SHORT_MS_MAX : UNANNOUNCED_MS_MAX;
-      if (steps <= STEPS_MAX && (elapsedMs <= msMax || steps < TIMED_STEPS_MIN)) return;
-      if (rejection !== undefined) throw rejection;
+      if (steps <= STEPS_MAX && (elapsedMs <= SHORT_MS_MAX || steps < TIMED_STEPS_MIN)) return;
       const { limitMs } = longRuns;
       if (exceedsTime(limitMs, 0, 0, pendingSteps)) throw new LimitError(overTime(limitMs));
       const signature = signatureOf(this.#origin, this.#connection, unit);
@@ -92,8 +70,7 @@ export class UnitLimit implements WorkLimit {
   }
 
   beforeStall(): void {
-    const isInPause = this.#run?.isOver === false;
-    if (!isInPause && this.#olderMember() === undefined) throw new NeedsLongRun();
+    if (this.#run?.isOver !== false) throw new NeedsLongRun();
   }
 
   finished(): void {
@@ -112,19 +89,6 @@ export class UnitLimit implements WorkLimit {
     const isPaused = run?.unit !== undefined && run.unit === this.#attempt?.unit;
     if (isPaused) run.ran(args, durationMs);
     this.#context.commands.commandLog?.ran(args, durationMs, this.#origin, isPaused);
-  }
-
-  #olderMember(): NodeRecord | undefined {
-    return this.#context
-      .members()
-      .find(({ formatVersionMax }) => formatVersionMax < FeatureFormat.pauses);
-  }
-
-  #begin(unit: CommandUnit): Attempt {
-    const older = this.#olderMember();
-    const rejection =
-      older && overShortBudget(`longer commands need node ${older.nodeId} to be upgraded`);
-    return { unit, sinceMs: this.#context.clock.nowMs(), rejection };
   }
 }
 

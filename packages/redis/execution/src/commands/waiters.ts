@@ -42,8 +42,6 @@ interface WaiterPorts {
   layout(): Bytes;
   mayRead(origin: Origin, key: Bytes): boolean;
   lookup(storedKey: Bytes): StoredValue | undefined;
-  /** Whether every member's release names the waiter in the attempt that follows a wake-up. */
-  namesWaiters(): boolean;
   /** Starts or stops the calls of `keyChanged`. */
   listen(isWanted: boolean): void;
   /** Limit on the total number of keys that blocked clients wait for. */
@@ -125,7 +123,7 @@ export class Waiters {
 
   /** Whether commands must be checked against `Reservations`. */
   get holdsElements(): boolean {
-    return this.#waiters.size > 0 && this.#ports.namesWaiters();
+    return this.#waiters.size > 0;
   }
 
   /** The clock of grace periods. It stands still while this node could not have served a pop. */
@@ -159,7 +157,7 @@ export class Waiters {
   foundNothing(origin: Origin, given: CommandWait): readonly KeyQueue[] {
     // Decoding checks the limits of a wait, and detaches its strings from the request.
     const wait = waitOf({ ops: [{ value: encodeCommandWait(given) }] });
-    if (typeof wait === 'string' || !this.#ports.namesWaiters()) return [];
+    if (typeof wait === 'string') return [];
     const name = `${origin.principal} ${wait.id}`;
     const waiter = this.#waiters.get(name) ?? this.#add(name, origin, wait);
     if (waiter === undefined) return [];
@@ -406,7 +404,7 @@ export class Waiters {
     if (poll === undefined) return;
     waiter.poll = undefined;
     waiter.untilMs = this.#ports.nowMs() + PLACE_KEPT_MS;
-    respond(poll, isReady, isReady && waiter.consumes && this.#ports.namesWaiters());
+    respond(poll, isReady, isReady && waiter.consumes);
   }
 
   #fail(waiter: Waiter, code: Code, message: string): void {

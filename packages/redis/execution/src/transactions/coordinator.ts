@@ -2,22 +2,8 @@
  * The meta group's side of two-phase commit. Its leader runs one span at a time, so shards never
  * wait for each other in a cycle. See docs/internals/transactions.md.
  */
-import {
-  batchBytes,
-  binaryOfText,
-  type CommandRequest,
-  compareSpans,
-  FeatureFormat,
-  isCoordinated,
-  type KeyGroups,
-  NO_LIBRARIES,
-  type SlotMap,
-  type SpanId,
-  STALLING_BYTES_MIN,
-  transferMs,
-  unpackSlots,
-} from '@cashe/codec';
-import { CROSS_SLOT, listedKeys } from '@cashe/commands';
+import { batchBytes, type CommandRequest, compareSpans, isCoordinated, type KeyGroups, NO_LIBRARIES, type SlotMap, type SpanId, STALLING_BYTES_MIN, transferMs, unpackSlots } from '@cashe/codec';
+import { listedKeys } from '@cashe/commands';
 import { CUT_MS, CUTS_MAX, type QueuedWrite } from '@cashe/host/executor';
 import type { CommandContext } from '../command-ports.js';
 import { Division, type SlotOwners } from './division.js';
@@ -286,11 +272,7 @@ export class Coordinator implements SpanRole {
 
   #prepare(run: Run, writes: readonly QueuedWrite[]): void {
     const { span } = run;
-    const older = this.#context.members().find((one) => one.formatVersionMax < FeatureFormat.spans);
-    if (older !== undefined) {
-      span.rejection = `${CROSS_SLOT}: upgrade node ${binaryOfText(older.nodeId)} first`;
-    }
-    if (older !== undefined || writes.length === 0) {
+    if (writes.length === 0) {
       this.#enter(run, 'prepared');
       return;
     }
@@ -299,12 +281,7 @@ export class Coordinator implements SpanRole {
     const divided = requests.map(({ countMax, request }) =>
       this.#divisionsOf(request, countMax, owners),
     );
-    const needsGathering = this.#choice.needsGathering(requests, divided);
-    const { gathering } = FeatureFormat;
-    if (
-      needsGathering &&
-      this.#context.members().every((one) => one.formatVersionMax >= gathering)
-    ) {
+    if (this.#choice.needsGathering(requests, divided)) {
       this.#gather(run, requests, owners);
       return;
     }

@@ -110,8 +110,7 @@ export function decodeCall(message: Reply): SpanCall {
 }
 
 function decodePart(part: Reply): PartRequest {
-  // Release 0.5.0 lists no consumers, and its votes say nothing about the reserve.
-  const [listed, principal, address, encoded, isPipelined, taking = []] = listOf(part);
+  const [listed, principal, address, encoded, isPipelined, taking] = listOf(part);
   const origin = { principal: textOf(principal), address: textOf(address) };
   const request = decodeCommandRequest(bytesOfBinary(bytesOf(encoded)));
   const positions = decodePositions(listed);
@@ -120,8 +119,7 @@ function decodePart(part: Reply): PartRequest {
   return { positions, isPipelined: isPipelined === 1, consumers, origin, request };
 }
 
-/** `isCompact` needs a coordinator with format 19. */
-export function encodeVote({ results, slots }: Vote, isCompact = false): Reply {
+export function encodeVote({ results, slots }: Vote): Reply {
   const encode = (one: PartResult): Reply => [
     one.replies,
     one.missingScripts,
@@ -130,7 +128,7 @@ export function encodeVote({ results, slots }: Vote, isCompact = false): Reply {
     one.hasTaken ? 1 : 0,
     one.errorUnlessTaken,
   ];
-  return [slots, results.map((one) => (isCompact && compactResult(one)) || encode(one))];
+  return [slots, results.map((one) => compactResult(one) ?? encode(one))];
 }
 
 /** Encodes the usual result as one string: two bytes for its flags and its slot, then the reply. */
@@ -161,7 +159,7 @@ export function decodeVote(message: Reply): Vote {
     slots: listOf(slots).map(countOf),
     results: listOf(results).map((result) => {
       if (typeof result === 'string') return decodeCompactResult(result);
-      const [replies, missing, used, hasWritten, hasTaken, error = ''] = listOf(result);
+      const [replies, missing, used, hasWritten, hasTaken, error] = listOf(result);
       return {
         replies: listOf(replies).map(bytesOf),
         missingScripts: listOf(missing).map(bytesOf),

@@ -261,9 +261,7 @@ export class Participant implements SpanRole {
     for (const { positions, request } of call.parts) {
       if (request.writer) for (const at of positions) this.#writers.set(at, request.writer);
     }
-    const members = this.#context.members();
-    const isCompact = members.every((one) => one.formatVersionMax >= FeatureFormat.compactVotes);
-    preparing.vote = encodeVote(evaluated, isCompact);
+    preparing.vote = encodeVote(evaluated);
     const evaluatedAfter = store.appliedIndex;
     this.#append({ kind: 'prepare', ...call.id, evaluatedAfter, changes }, stamp, format);
     this.#freeze.end(call.id);

@@ -20,7 +20,7 @@ import type { SpanPace } from './span-pace.js';
 export interface FrozenState {
   /** The applied index, which identifies the state. */
   readonly index: number;
-  /** The term of that entry. 0 from a leader of release 0.6.0. */
+  /** The term of that entry. */
   readonly term: number;
   readonly clusterTimeMs: number;
   readonly wallMs: number;

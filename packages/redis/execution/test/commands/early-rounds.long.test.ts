@@ -1,6 +1,5 @@
-import { Code, encodeCommandRequest, FeatureFormat, opFor, WOKEN_COMMAND } from '@cashe/codec';
+import { Code, encodeCommandRequest, opFor, WOKEN_COMMAND } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { announce } from '../../../../core/host/test/support/announce.js';
 import { set } from '../../../../core/host/test/support/host-client.js';
 import { BlockedClients } from '../../../../server/test/support/blocked-clients.js';
 import { execute, multi, repliesOf, startCommands, unit } from '../support/command-client.js';
@@ -191,12 +190,5 @@ describe('an early round', () => {
     const change = (done) => leader.replica.proposeControl(control, Infinity, done);
     const { replies } = await overlap(change, execute('SET k 1', 'TTL k'));
     expect(replies).toEqual([Code.OK, 'OK', 9]);
-  });
-
-  it('does not start while a member runs an older release', async () => {
-    const { sim, client, leader, overlap } = await start();
-    const older = sim.nodes.find((node) => node !== leader)!;
-    await announce(client, leader, older, FeatureFormat.earlyRounds - 1);
-    expect(await overlap('INCR a', 'INCR b')).toEqual({ replies: [1, 1], inFlight: 1, later: 1 });
   });
 });

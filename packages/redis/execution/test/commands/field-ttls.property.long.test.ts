@@ -18,16 +18,17 @@ const numbered = (count) => Array.from({ length: count }, (_, at) => `field${at}
 const listed = (names) => ['FIELDS', names.length, ...names];
 
 /** Only a command that changes something gets an entry, so reads see unreclaimed fields. */
-function run(driver, args, outdatedMember = undefined) {
+function run(driver, args, isPlain = false) {
   const evaluator = new Evaluator({
     ...{ wallOffsetMs: 1e12, defaultTtlMs: 0, valueBytesMax: 1 << 20, backlog: {} },
     view: driver.machine.keyView(driver.clusterTimeMs),
-    outdatedMember,
     random: () => 0.7,
     looked: () => undefined,
   });
   const request = { database: 0, protocol: 2, units: [unitOf(args.map(String))], scripts: [] };
   const { changes, replies } = evaluator.evaluate(request, { isReadOnly: false }, budget);
+  // The first effect creates the collection, and its value selects the layout.
+  if (isPlain) changes[0][0].value = '';
   const encoded = changes.map((effects) => binaryOf(encodeEffectList(effects)));
   if (encoded.length > 0) commitIn(evaluator.format, driver, [encoded]);
   return decodeReply(replies[0]);
@@ -191,13 +192,11 @@ it('reclaims fields in a full cache, and does not revive a flushed hash', () => 
   }
 });
 
-it('gives a hash of an older release TTLs once all members are upgraded', () => {
+it('gives TTLs to a hash that an older release has stored in the plain layout', () => {
   const migration = new Migration();
   const { source, target } = migration;
-  const outdated = (format) => (format >= FeatureFormat.fieldTtls ? 'old' : undefined);
   const expire = ['HPEXPIRE', 'hash', 10, ...listed(['a'])];
-  run(source, ['HSET', 'hash', 'a', 1, 'b', 2], outdated);
-  expect(run(source, expire, outdated).text).toContain('node old runs a release without TTLs');
+  run(source, ['HSET', 'hash', 'a', 1, 'b', 2], true);
   expect(run(source, expire)).toEqual([1]);
   target.clock(1000);
   migration.begin();

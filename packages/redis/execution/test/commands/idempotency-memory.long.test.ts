@@ -29,7 +29,6 @@ const budget = {
 const job = (number: number, bytes = 20_000) => `${number}`.padEnd(bytes);
 
 class Shard extends Driver {
-  format: number = FeatureFormat.recordPools;
   #calls = 0;
 
   constructor(eviction: string, bytesMax = BYTES_MAX) {
@@ -45,7 +44,6 @@ class Shard extends Driver {
     const evaluator = new Evaluator({
       ...{ wallOffsetMs: 1e12, defaultTtlMs: 0, valueBytesMax: 1 << 23, backlog: {} },
       view: this.machine.keyView(this.clusterTimeMs),
-      outdatedMember: (format) => (format > this.format ? 'old' : undefined),
       looked: () => undefined,
     });
     const request = {
@@ -81,7 +79,7 @@ class Shard extends Driver {
       ...opFor.increment('n', { by: 1 }),
       idempotency: encodeIdempotencyToken(this.token('')),
     };
-    return this.write([op], { formatVersion: this.format }).exceptions[0].code === Code.OK;
+    return this.write([op], { formatVersion: FeatureFormat.recordPools }).exceptions[0].code === Code.OK;
   }
 
   fill(command: (number: number) => string[]): number {
@@ -183,15 +181,6 @@ it.each(['lru', 'volatile-lru'])(
     shard.check();
   },
 );
-
-it('stays within the allowance while a member has an older release', () => {
-  const shard = new Shard('lru');
-  shard.format = FeatureFormat.idempotency;
-  while (shard.increments());
-  expect(shard.keyed('incr', 'n')).toBe(FULL);
-  expect(shard.stats.idempotencyBytes).toBeLessThan(BYTES_MAX / 16);
-  expect(shard.machine.engine.format).toBe(FeatureFormat.idempotency);
-});
 
 it('delivers and claims an entry of 5 MB without a copy, and reports its deletion', () => {
   const shard = new Shard('lru', 64 * BYTES_MAX);

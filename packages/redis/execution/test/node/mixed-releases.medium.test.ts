@@ -3,6 +3,7 @@
 // cannot read. After the upgrade the op works.
 
 import {
+  BASE_FORMAT,
   Code,
   encodeTransaction,
   FORMAT_VERSION,
@@ -12,19 +13,20 @@ import {
   type WriteResponse,
   wildcardTag,
 } from '@cashe/codec';
-import { type AdminResponse, byNode } from '@cashe/host';
+import { byNode } from '@cashe/host';
 import { decodeEntry } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { announce } from '../../../../core/host/test/support/announce.js';
 import { IN_1, leaderOf, replicaOf } from '../../../../core/host/test/support/groups.js';
 import { HostClient, set } from '../../../../core/host/test/support/host-client.js';
 import type { SimNode } from '../../../../core/host/test/support/sim-node.js';
-import { anonymous } from '../../../../server/test/support/origins.js';
-import { execute, query, repliesOf, startCommands } from '../support/command-client.js';
+import { execute, startCommands } from '../support/command-client.js';
 import { grouped, startCluster } from '../support/command-cluster.js';
 
-const OLDER = 3;
-const later: Op = opFor.set('later', new Uint8Array(1), 0, false, true);
+const OLDER = 22;
+/** A stale period in addition to a full list of tags needs format 23. */
+const allTags = Array.from({ length: 256 }, (_, at) => `tag ${at}`);
+const later: Op = tagged(set('later', 'x'), [...allTags, '<cashe-stale-ms=1000>']);
 
 /** Tracks the highest format version among the entries that the replica receives from now on. */
 function newestReceived({ replica }: SimNode): () => number {
@@ -73,150 +75,21 @@ it('under load, rejects only the new op until every member supports it', async (
     expect(response).toMatchObject({ code: Code.OK, exceptions: [] });
   }
   await sim.converge();
-  expect(newest()).toBe(4);
+  expect(newest()).toBe(23);
   expect(sim.nodes.map(({ failure }) => failure)).toEqual([undefined, undefined, undefined]);
 });
 
-it('uses 64-bit counters once all members can, also in transactions', async () => {
-  const sim = await startCluster();
-  const leader = await sim.waitForLeader();
-  const older = sim.nodes.find((node) => node !== leader) as SimNode;
-  const client = new HostClient(sim);
-  await client.open(leader);
-  const large = opFor.increment('n', { max: 2n ** 63n - 1n });
-  const transaction = encodeTransaction({ conditions: [], ops: [large], elseOps: [] });
-  const ops = [large, opFor.transaction('n', transaction), opFor.increment('n', { by: 5 })];
-  const codes = async (): Promise<unknown> => {
-    const { exceptions } = await client.write(leader, ops);
-    return exceptions.map(({ code }) => code);
-  };
-
-  await announce(client, leader, older, 13);
-  const newest = newestReceived(older);
-  expect(await codes()).toEqual([Code.INVALID_ARGUMENT, Code.INVALID_ARGUMENT, Code.OK]);
-  expect(newest()).toBe(9);
-  await announce(client, leader, older, FORMAT_VERSION);
-  expect(await codes()).toEqual([Code.OK, Code.OK, Code.OK]);
-  await sim.converge();
-  expect([newest(), sim.nodes.map(({ failure }) => failure)]).toEqual([
-    14,
-    [undefined, undefined, undefined],
-  ]);
-});
-
-it('rejects commands that write until every member can apply a round', async () => {
-  const sim = await startCluster();
-  const leader = await sim.waitForLeader();
-  const older = sim.nodes.find((node) => node !== leader) as SimNode;
-  const client = new HostClient(sim);
-  await client.open(leader);
-  await announce(client, leader, older, 15);
-  const newest = newestReceived(older);
-  const message = `node ${older.nodeId} runs a release that does not know this: upgrade it first`;
-  const rejected = { exceptions: [{ index: 0, code: Code.INVALID_ARGUMENT, message }] };
-  expect(await client.write(leader, [execute('INCR n')])).toMatchObject(rejected);
-  expect(await client.write(older, [execute('HSET h a 1')])).toMatchObject(rejected);
-  await client.write(leader, [set('n', '5')]);
-  expect(repliesOf(await client.read(leader, [query('GET n', 'EXISTS h')]))).toEqual(['5', 0]);
-  await sim.converge();
-  expect(newest()).toBe(1);
-
-  await announce(client, leader, older, FORMAT_VERSION);
-  expect(repliesOf(await client.write(leader, [execute('INCR n')]))).toEqual([6]);
-  await sim.converge();
-  expect(newest()).toBe(16);
-  expect(sim.nodes.map(({ failure }) => failure)).toEqual([undefined, undefined, undefined]);
-});
-
-it('records no cordon or zone while a member could not apply it', async () => {
-  const sim = await startCluster();
-  const leader = await sim.waitForLeader();
-  const [older, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
-  const client = new HostClient(sim);
-  await announce(client, leader, older, 9);
-  const newest = newestReceived(older);
-  const recorded = ({ nodeUid }: SimNode): unknown => {
-    const node = leader.replica.store.nodes().find((one) => one.nodeUid === nodeUid);
-    return [node?.formatVersionMax, node?.zone, node?.cordoned];
-  };
-  const cordon = (): Promise<AdminResponse> => {
-    const call = { kind: 'cordonMember', nodeId: other.nodeId } as const;
-    return client.wait((done) => other.calls?.admin(call, anonymous, 5_000, done));
-  };
-  const message = `node ${older.nodeId} runs a release that does not know this: upgrade it first`;
-  expect(await cordon()).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
-  await announce(client, leader, other, FORMAT_VERSION, 'west');
-  await sim.converge();
-  expect([recorded(other), newest()]).toEqual([[FORMAT_VERSION, '', false], 0]);
-
-  // The first call updates the node's format version. Its zone is recorded by the second.
-  await announce(client, leader, older, FORMAT_VERSION, 'east');
-  expect(recorded(older)).toEqual([FORMAT_VERSION, '', false]);
-  await announce(client, leader, older, FORMAT_VERSION, 'east');
-  await announce(client, leader, other, FORMAT_VERSION, 'west');
-  expect(await cordon()).toMatchObject({ result: 'cordonSet' });
-  expect(recorded(older)).toEqual([FORMAT_VERSION, 'east', false]);
-  expect(recorded(other)).toEqual([FORMAT_VERSION, 'west', true]);
-  await sim.converge();
-  expect(newest()).toBe(10);
-});
-
-it('does not forward a cordon call to a leader too old to parse it', async () => {
-  const sim = await startCluster();
-  const leader = await sim.waitForLeader();
-  const other = sim.nodes.find((node) => node !== leader) as SimNode;
-  const client = new HostClient(sim);
-  await announce(client, leader, leader, 9);
-  await sim.converge();
-  const call = { kind: 'uncordonMember', nodeId: other.nodeId } as const;
-  const response = await client.wait<AdminResponse>((done) =>
-    other.calls?.admin(call, anonymous, 5_000, done),
-  );
-  const message = `node ${leader.nodeId} runs a release that does not know this: upgrade it first`;
-  expect(response).toMatchObject({ code: Code.INVALID_ARGUMENT, message });
-});
-
-it('creates no consumer group while a member would take its state for entries', async () => {
+it('uses the base format, and none above it, while a dead member has an old record', async () => {
   const { sim, leader, client, write } = await startCommands();
-  const older = sim.nodes.find((node) => node !== leader) as SimNode;
-  await announce(client, leader, older, 16);
-  const newest = newestReceived(older);
-  expect(await write('xadd s 1-0 f v', 'xgroup create s g 0', 'xinfo groups s')).toEqual([
-    '1-0',
-    `ERR node ${older.nodeId} runs a release without consumer groups: upgrade it first`,
-    [],
-  ]);
-  expect(newest()).toBe(16);
-
-  await announce(client, leader, older, FORMAT_VERSION);
-  expect(await write('xgroup create s g 0')).toEqual(['OK']);
-  await sim.time.run(100);
-  expect(newest()).toBe(17);
-  // A node that is downgraded must stop at the snapshot too.
-  expect(older.replica.store.roundFormat).toBe(17);
-});
-
-it('creates compact collections only once every member counts them alike', async () => {
-  const { sim, leader, client, write } = await startCommands();
-  const older = sim.nodes.find((node) => node !== leader) as SimNode;
-  await announce(client, leader, older, 17);
-  const newest = newestReceived(older);
-  const ids = Array.from({ length: 100 }, (_, at) => 100_000_000 + at).join(' ');
-  const [, plainBytes] = await write(`sadd old ${ids}`, 'memory usage old');
-  expect(newest()).toBe(16);
-
-  await announce(client, leader, older, FORMAT_VERSION);
-  await write(`sadd new ${ids}`, 'srem old 100000000', 'sadd old 100000000');
-  await write('copy old cpy', 'sunionstore uni old');
-  const sizes = await write(...['old', 'cpy', 'new', 'uni'].map((key) => `memory usage ${key}`));
-  const compactBytes = Number(plainBytes) - 1500 + 502;
-  expect(sizes).toEqual([plainBytes, plainBytes, compactBytes, compactBytes]);
-  await sim.time.run(100);
-  expect(newest()).toBe(18);
-  expect(older.replica.store.roundFormat).toBe(18);
-  const hasCaughtUp = () => older.replica.store.appliedIndex === leader.replica.store.appliedIndex;
-  await sim.time.until(hasCaughtUp, 1_000, 'the follower');
-  expect(older.replica.store.digest()).toEqual(leader.replica.store.digest());
+  const [dead, other] = sim.nodes.filter((node) => node !== leader) as [SimNode, SimNode];
+  await announce(client, leader, dead, 1);
+  dead.crash();
+  const newest = newestReceived(other);
+  const commands = ['xadd s 1-0 f v', 'xgroup create s g 0', 'xreadgroup group g c streams s >'];
+  expect((await write(...commands, 'xdel s 1-0')).at(-1)).toBe(1);
+  const { exceptions } = await client.write(leader, [later]);
+  expect(exceptions[0]?.message).toContain(`node ${dead.nodeId} runs a release`);
+  expect(newest()).toBe(BASE_FORMAT);
 });
 
 const setWildcard = tagged(set(IN_1, 'old'), [wildcardTag('row:')]);

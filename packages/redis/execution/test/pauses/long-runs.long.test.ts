@@ -1,5 +1,4 @@
-import { Code, FORMAT_VERSION } from '@cashe/codec';
-import { byNode } from '@cashe/host';
+import { Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { originOf } from '../../../../server/test/support/origins.js';
 import {
@@ -56,21 +55,6 @@ describe('a long write', () => {
     const other = await connect();
     await together([other, [execute('incr n')]], [client, [execute('publish c m', 'eval 200 0')]]);
     expect(leader.published).toHaveLength(1);
-  });
-
-  it('has only the short budget while a member runs an older release', async () => {
-    const { sim, leader, client, write } = await start();
-    const { nodeId, nodeUid } = sim.nodes.find((node) => node !== leader);
-    const addresses = { clientAddress: `${nodeId}:3000`, raftAddress: `${nodeId}:4000` };
-    const member = { nodeId, nodeUid, ...addresses, zone: '', clusterId: '', roomBytes: 0 };
-    const announce = (formatVersionMax) => {
-      const call = { kind: 'addMember', ...member, rejoin: false, formatVersionMax };
-      return client.wait((done) => leader.calls.admin(call, byNode(nodeId), 5000, done));
-    };
-    await announce(16);
-    expect((await write('eval 200 0'))[0]).toMatch(`need node ${nodeId} to be upgraded`);
-    await announce(FORMAT_VERSION);
-    expect(await write('eval 200 0')).toEqual([200]);
   });
 
   it('shares one limit among the commands of a transaction', async () => {

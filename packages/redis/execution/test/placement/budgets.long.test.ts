@@ -1,5 +1,5 @@
 // Memory follows the data across shards, and no node's shards ever have more than its limit.
-import { Code, FeatureFormat, FORMAT_VERSION, opFor, slotOfKey } from '@cashe/codec';
+import { Code, FeatureFormat, opFor, slotOfKey } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { announce } from '../../../../core/host/test/support/announce.js';
 import { leaderOf, replicaOf } from '../../../../core/host/test/support/groups.js';
@@ -200,25 +200,11 @@ describe('data that cannot be evicted', () => {
     expect(peak()).toBeLessThanOrEqual(1);
   });
 
-  it('keeps its share until every member can apply a plan', async () => {
+  it('borrows although a member has an old record', async () => {
     const { sim, fill } = await start(settings, { nodes: 3 });
     await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FeatureFormat.shardBudgets - 1);
-    expect(partOf(await fill('{a}', 0.5))).toBeLessThan(0.26);
-    await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FORMAT_VERSION);
-    await sim.time.run(1_000);
     expect(partOf(await fill('{a}', 0.5))).toBeGreaterThanOrEqual(0.5);
   });
-});
-
-it('lets a key group borrow while a member runs the previous release', async () => {
-  const { sim, fill, peak } = await start(
-    { eviction: 'noeviction', keyGroups: 'job:*' },
-    { nodes: 3 },
-  );
-  await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FeatureFormat.shardBudgets - 1);
-  expect(partOf(await fill('job:', 0.5))).toBeGreaterThanOrEqual(0.5);
-  expect(sim.leader().replica.store.settings().shardBudgets).toBe('');
-  expect(peak()).toBeLessThanOrEqual(1);
 });
 
 it('rejects an op whose new TTL would evict its key under volatile-lru', async () => {

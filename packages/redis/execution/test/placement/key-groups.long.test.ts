@@ -1,8 +1,7 @@
-import { Code, opFor, slotOfKey } from '@cashe/codec';
+import { slotOfKey } from '@cashe/codec';
 import { checkInvariants } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { leaderOf, replicaOf } from '../../../../core/host/test/support/groups.js';
-import { HostClient } from '../../../../core/host/test/support/host-client.js';
 import {
   admin,
   groupsOf,
@@ -25,13 +24,13 @@ async function start(options = {}) {
     client,
     plan: async (more = {}) => (await call({ kind: 'planSplit', group: 0, into: 2, ...more })).plan,
     regroup: (keyGroups) => call({ kind: 'changeSettings', changes: { keyGroups } }),
-    /** Changes the groups as a cluster does during an upgrade. Resolves to those in effect. */
-    check: async (nextKeyGroups) => {
-      const { replica } = sim.leader();
-      const control = { kind: 'changeSettings', changes: { nextKeyGroups }, revision: 0 };
-      replica.proposeControl(control, Infinity, () => undefined);
+    /** Changes the groups without moves, as the logs of release 0.5.0 do. */
+    regroupAtOnce: async (keyGroups) => {
+      for (const changes of [{ nextKeyGroups: keyGroups }, { keyGroups, nextKeyGroups: '' }]) {
+        const control = { kind: 'changeSettings', changes, revision: 0 };
+        sim.leader().replica.proposeControl(control, Infinity, () => undefined);
+      }
       await sim.time.run(1_000);
-      return replica.store.settings().keyGroups;
     },
     settings: () => sim.leader().replica.store.settings(),
     halve: async (more = {}) => {
@@ -154,35 +153,18 @@ describe('the key groups that are learned for an SDK before 0.6.0', () => {
 });
 
 describe('a change of the key groups with several shards', () => {
-  it('is accepted only if it moves no stored key, during an upgrade', async () => {
-    const { sim, client, check, halve, fill, settings } = await start();
-    await fill('old:', 5);
-    await halve();
-    expect(await check('old:*')).toBe('');
-    expect(await client.run('INCR old:1')).toBe(2);
-    expect(await check('new:*')).toBe('new:*');
-    await fill('new:', 5);
-    expect(await check('new:*, other new:*')).toContain('other');
-    expect(await client.run('RENAMENX new:1 other')).toBe(1);
-    expect(await check('none')).toContain('other');
-    await client.flush(0);
-    await check('none');
-    expect(settings()).toMatchObject({ keyGroups: '', nextKeyGroups: '' });
-    expect(await keyCounts(sim)).toEqual([0, 0]);
-  });
-
   const isLow = (key) => slotOfKey(key) < 512;
   /** The group `k:*` moves this key to the other half of the slots. */
   const key = [...'abcdef'].map((end) => `k:${end}`).find((one) => isLow(one) !== isLow('k:'));
 
   it("gives a gap only to a watcher that lags behind a regrouped key's changes", async () => {
-    const { sim, client, check, halve } = await start({ nodes: 1 });
+    const { sim, client, regroupAtOnce, halve } = await start({ nodes: 1 });
     await halve();
     const [live, away] = [new Watcher(sim), new Watcher(sim)];
     for (const watcher of [live, away]) await watcher.at(sim.nodes[0]);
     away.stop();
     for (const command of ['INCR', 'DEL']) await client.run(`${command} ${key}`);
-    await check('k:*');
+    await regroupAtOnce('k:*');
     await client.run(`SET ${key} 2`);
     await away.at(sim.nodes[0]);
     await sim.time.run(500);
@@ -217,44 +199,22 @@ describe('a change of the key groups with several shards', () => {
     expect([watcher.texts, watcher.gaps]).toEqual([[`set ${key}=1`], []]);
   });
 
-  it('lets no shard continue below a revision that another has issued', async () => {
-    const { sim, check, halve, fill } = await start({ nodes: 1 });
+  it('is cancelled if release 0.5.0 has begun it, without moves', async () => {
+    const { sim, client, halve, settings } = await start({ nodes: 1 });
     await halve();
-    await fill('{busy}', 20);
-    const revisions = () => [1, 2].map((group) => replicaOf(sim.nodes[0], group).store.revision);
-    const before = revisions();
-    expect(before[0]).not.toBe(before[1]);
-    await check('lock*');
-    expect(Math.min(...revisions())).toBeGreaterThanOrEqual(Math.max(...before));
+    await client.run(`SET ${key} 1`);
+    const control = { kind: 'changeSettings', changes: { nextKeyGroups: 'k:*' }, revision: 0 };
+    sim.leader().replica.proposeControl(control, Infinity, () => undefined);
+    await sim.time.until(() => settings().nextKeyGroups === 'k:*', 1_000, 'the change');
+    const isOver = (group) => replicaOf(sim.nodes[0], group).store.settings().nextKeyGroups === '';
+    await sim.time.until(() => [0, 1, 2].every(isOver), 5_000, 'its cancellation');
+    expect([settings().keyGroups, await client.run(`INCR ${key}`)]).toEqual(['', 2]);
   });
 
   it('is rejected during a split', async () => {
     const { sim, regroup } = await start({ nodes: 1 });
     await split(sim, sim.nodes[0], 0, 2);
     expect((await regroup('a*')).message).toMatch(/during a split or merge/);
-  });
-
-  it('lets no write create a key in its old shard, and outlives the leader', async () => {
-    const { sim, client, halve, settings } = await start();
-    await halve();
-    const key = ['k1', 'k2', 'k3', 'k4', 'k5'].find(
-      (one) => slotOfKey(one) >> 9 !== slotOfKey('k') >> 9,
-    );
-    const group = groupsOf(sim).slots[slotOfKey(key)];
-    const owner = await leaderOf(sim, group);
-    const writer = new HostClient(sim, undefined, group);
-    await writer.open(owner);
-    const leader = sim.leader();
-    const control = { kind: 'changeSettings', changes: { nextKeyGroups: 'k*' }, revision: 0 };
-    leader.replica.proposeControl(control, Infinity, () => undefined);
-    const isChecking = () => replicaOf(owner, group).store.settings().nextKeyGroups !== '';
-    await sim.time.until(isChecking, 1_000, 'the check');
-    const { exceptions } = await writer.write(owner, [opFor.set(key, Uint8Array.of(55))]);
-    expect(exceptions).toMatchObject([{ code: Code.WRONG_GROUP, revision: group }]);
-    leader.crash();
-    await sim.waitForLeader(leader);
-    expect(await client.run(`INCR ${key}`)).toBe(1);
-    expect(settings()).toMatchObject({ keyGroups: 'k*', nextKeyGroups: '' });
   });
 });
 

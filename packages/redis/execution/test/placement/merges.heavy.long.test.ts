@@ -1,5 +1,4 @@
-import { Code, FORMAT_VERSION, opFor, SplitHold, slotOfKey } from '@cashe/codec';
-import { byNode } from '@cashe/host';
+import { Code, opFor, SplitHold, slotOfKey } from '@cashe/codec';
 import { checkInvariants, shardsOf } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { CountingClient } from '../../../../core/host/test/support/counting-client.js';
@@ -65,15 +64,6 @@ const shardCount = (sim) => shardsOf(groupsOf(sim)).length;
 async function fill(client, count, tag = '') {
   const names = Array.from({ length: count }, (_, at) => `${tag}fill${at}`);
   for (const name of names) await client.run(`SET ${name} 1`);
-}
-
-/** Announces the newest log format that the member can read, as a node does at startup. */
-async function announce(sim, { nodeId, nodeUid }, formatVersionMax) {
-  const addresses = { clientAddress: `${nodeId}:3000`, raftAddress: `${nodeId}:4000` };
-  const unset = { zone: '', clusterId: '', rejoin: false, roomBytes: 0 };
-  const call = { kind: 'addMember', nodeId, nodeUid, formatVersionMax, ...addresses, ...unset };
-  const leader = await sim.waitForLeader();
-  await new HostClient(sim).wait((done) => leader.calls.admin(call, byNode(nodeId), 5_000, done));
 }
 
 describe('automatic merges', () => {
@@ -154,14 +144,13 @@ describe('automatic merges', () => {
       joiners: 1,
       settings: { replicationFactor: 1 },
     });
-    await announce(sim, first, 17);
-    if (into > 0) await split(sim, first, 0, into);
+    // Releases before 0.5.0 recorded no choice with a split.
+    const control = { kind: 'splitGroup', group: 0, into: into || 2, nodeUids: [first.nodeUid] };
+    first.replica.proposeControl(control, Infinity, () => undefined);
     await sim.join(sim.nodes[1]);
     await untilShards(sim, into || 2);
     await untilBalanced(sim);
     expect(groupsOf(sim).choice).toBeUndefined();
-    expect((await merge(sim, first)).message).toMatch(/upgrade/);
-    await announce(sim, first, FORMAT_VERSION);
     await remove(sim, [sim.nodes[1]]);
     await untilBalanced(sim);
     expect(shardCount(sim)).toBe(left);

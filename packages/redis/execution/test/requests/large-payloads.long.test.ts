@@ -1,4 +1,4 @@
-import { Code, FORMAT_VERSION, returningPrevious } from '@cashe/codec';
+import { Code, returningPrevious } from '@cashe/codec';
 import { byNode } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import { set } from '../../../../core/host/test/support/host-client.js';
@@ -79,29 +79,6 @@ describe('a change in parts', () => {
     await client.write(leader, [set('b', text(8))]);
     expect(leader.replica.store.appliedIndex - before).toBe(9);
     expect(await client.text(leader, 'b')).toBe(text(8));
-  });
-
-  it('is not logged while a member runs an older release', async () => {
-    const cluster = await startCommands({ config: tinyParts });
-    const { sim, leader, write } = cluster;
-    const { nodeId, nodeUid } = sim.nodes.find((node) => node !== leader);
-    const addresses = { clientAddress: `${nodeId}:3000`, raftAddress: `${nodeId}:4000` };
-    const member = { nodeId, nodeUid, ...addresses, zone: '', clusterId: '', roomBytes: 0 };
-    const entriesWith = async (formatVersionMax) => {
-      await admin(cluster, { kind: 'addMember', ...member, rejoin: false, formatVersionMax });
-      const before = leader.replica.store.appliedIndex;
-      await write(`set a ${text(8)}`);
-      return leader.replica.store.appliedIndex - before;
-    };
-    const raise = () =>
-      admin(cluster, { kind: 'changeSettings', changes: { valueBytesMax: 2 ** 24 } });
-    expect(await entriesWith(16)).toBe(1);
-    expect(leader.calls.hello().limits.opBytesMax).toBe(1028 * KIB);
-    expect((await raise()).message).toMatch(`node ${nodeId} runs a release`);
-    expect(await entriesWith(FORMAT_VERSION)).toBe(9);
-    await raise();
-    expect(leader.calls.hello().limits).toMatchObject({ valueBytesMax: 2 ** 24 });
-    expect(leader.calls.hello().limits.opBytesMax).toBeGreaterThan(2 ** 27);
   });
 });
 

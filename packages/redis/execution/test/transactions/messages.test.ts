@@ -39,15 +39,6 @@ it('decodes the messages of two-phase commit as they were sent', () => {
   expect(decoded(['finish', [1, 1], [2, 2]], decodeCall)).toBeUndefined();
 });
 
-it('decodes the shorter messages of release 0.5.0', () => {
-  const call = encodeCall(prepare);
-  call[2][0].length = 5;
-  expect(decodeCall(call).parts).toEqual([{ ...prepare.parts[0], consumers: [] }]);
-  expect(decodeVote([[], [[['+OK\r\n'], [], [5], 1]]]).results).toEqual([
-    { ...result, hasTaken: false, errorUnlessTaken: '' },
-  ]);
-});
-
 it('throws nothing but a CodecError if any part of a message is replaced', () => {
   const replaced = (tree, [step, ...rest], value) => {
     if (step === undefined || !Array.isArray(tree) || tree.length === 0) return value;
@@ -69,7 +60,7 @@ it('has a shorter form for the usual results', () => {
     { ...usual, slots: [0, 7], hasWritten: true, hasTaken: true },
     { ...usual, slots: [0], hasWritten: true, hasTaken: false, errorUnlessTaken: 'OOM' },
   ];
-  const encoded = encodeVote({ results, slots: [] }, true);
+  const encoded = encodeVote({ results, slots: [] });
   expect(encoded[1].map((one) => typeof one)).toEqual(['string', 'string', 'object', 'object']);
   expect(decodeVote(encoded).results).toEqual(results);
 });

@@ -1,13 +1,6 @@
 // Transactions across two shards. Three different nodes lead the meta group and the shards.
 
-import {
-  COORDINATOR_KEY,
-  Code,
-  decodeCommandResult,
-  FeatureFormat,
-  groupOfKey,
-  opFor,
-} from '@cashe/codec';
+import { COORDINATOR_KEY, Code, decodeCommandResult, groupOfKey, opFor } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { mgetAcross } from '../../../../client/test/support/driver.js';
 import { IN_1, IN_2, leaderOf, replicaOf } from '../../../../core/host/test/support/groups.js';
@@ -275,13 +268,6 @@ describe('a transaction across shards', () => {
     await sim.time.run(periodMs);
     expect(writes.count - alone).toBeGreaterThan(alone / 2);
     expect(spans.count).toBeGreaterThan(ms === 1 ? 5 : 3);
-  });
-
-  it('is rejected while a member has an older release', async () => {
-    const { sim, run } = await start();
-    const [, record] = sim.nodes[0].replica.store.nodes();
-    Object.assign(record, { formatVersionMax: FeatureFormat.spans - 1 });
-    expect(await run(BOTH)).toMatch(/^CROSSSLOT .* upgrade node/);
   });
 });
 

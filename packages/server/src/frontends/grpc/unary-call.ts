@@ -2,7 +2,7 @@
 
 import { constants, type IncomingHttpHeaders } from 'node:http2';
 import { CallError, failureOf, rejectedCall } from '@cashe/client/handlers';
-import { hasOldLimits, limitSource, MESSAGE_BYTES_LIMIT, piecesBytes } from '@cashe/codec';
+import { MESSAGE_BYTES_LIMIT, piecesBytes } from '@cashe/codec';
 import type { Logger } from '@cashe/host';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
@@ -258,8 +258,7 @@ export class UnaryCall {
   }
 
   #tooLarge(bytesMax: number): StatusObject {
-    const isOld = hasOldLimits(this.#ports.dispatcher.calls.hello()?.limits);
-    const source = bytesMax < MESSAGE_BYTES_LIMIT ? limitSource('request', isOld) : 'a fixed limit';
+    const source = bytesMax < MESSAGE_BYTES_LIMIT ? 'cache.max_request_bytes' : 'a fixed limit';
     const message = `the message exceeds ${bytesMax} bytes (${source})`;
     return toStatus(rejectedCall('TOO_LARGE', message).failure);
   }

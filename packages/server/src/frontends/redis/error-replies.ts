@@ -1,14 +1,7 @@
 /** The error replies for requests that failed as a whole. */
 
 import type { CallFailure, FailureCode } from '@cashe/client/handlers';
-import {
-  argumentsMaxFor,
-  type Bytes,
-  binaryOfText,
-  encodeReply,
-  errorReply,
-  limitSource,
-} from '@cashe/codec';
+import { argumentsMaxFor, type Bytes, binaryOfText, encodeReply, errorReply } from '@cashe/codec';
 
 export function encodeError(text: Bytes): Bytes {
   return encodeReply(errorReply(text), 2);
@@ -36,11 +29,10 @@ export function failureText({ code, outcome, message }: CallFailure, isWrite: bo
 
 export function tooLarge(
   what: string,
-  port: { readonly requestBytesMax: number; readonly hasOldMember: boolean | undefined },
+  port: { readonly requestBytesMax: number },
   bytesMax: number = port.requestBytesMax,
 ): Bytes {
-  const source = limitSource('request', port.hasOldMember === true);
   const advice = 'send fewer or smaller arguments at a time';
   const limit = `${bytesMax} bytes or ${argumentsMaxFor(bytesMax)} arguments`;
-  return `ERR the ${what} exceeds the size limit of ${limit} (${source}): ${advice}`;
+  return `ERR the ${what} exceeds the size limit of ${limit} (cache.max_request_bytes): ${advice}`;
 }

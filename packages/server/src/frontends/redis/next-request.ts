@@ -1,6 +1,6 @@
 /** Chooses which of a connection's waiting units travel together, and where to. */
 import { spansShards } from '@cashe/client/commands';
-import { BATCH_BYTES_TARGET, type Bytes, type CommandArgs, FeatureFormat } from '@cashe/codec';
+import { BATCH_BYTES_TARGET, type Bytes, type CommandArgs } from '@cashe/codec';
 import { publishesEvents } from '@cashe/commands';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
@@ -49,8 +49,7 @@ export function nextRequest(
   if (
     run.length < units.length &&
     acrossCountMax > 0 &&
-    isSharded &&
-    calls.outdatedMember(FeatureFormat.spans) === undefined
+    isSharded
   ) {
     // A group that is down must delay only the commands that need it, and those after them.
     const isUp = calls

@@ -1,16 +1,6 @@
 /** What the connections of one Redis port share. */
 import { randomInt } from 'node:crypto';
-import {
-  AccessChecks,
-  type AccessPolicy,
-  type Bytes,
-  deriveLimits,
-  FeatureFormat,
-  hasOldLimits,
-  type Permissions,
-  SHORT_KEY_BYTES_MAX,
-  VALUE_BYTES_MAX_DEFAULT,
-} from '@cashe/codec';
+import { AccessChecks, type AccessPolicy, type Bytes, deriveLimits, FeatureFormat, type Permissions, SHORT_KEY_BYTES_MAX, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import { ANONYMOUS, grantedText, type Logger, Quotas } from '@cashe/host';
 import type { ClusterMode, NodeOptions } from '../../config/options.js';
 import type { HostPort } from '../../net/address.js';
@@ -81,8 +71,8 @@ export class PortState {
   readonly largeBytesMax: () => number;
   /** Maximum total size of the commands and scripts in one request to the leader. */
   requestBytesMax = 0;
-  /** Whether a member's release is from before log format 17. Undefined until that is known. */
-  hasOldMember: boolean | undefined = undefined;
+  /** Whether this node knows its cluster, and so the log formats of the members. */
+  knowsCluster = false;
   isSharded = false;
   /** Whether the ordinary port's clients are in cluster mode, if the operator has specified it. */
   readonly hasClusterClients: boolean | undefined;
@@ -164,7 +154,7 @@ export class PortState {
   /** Whether every member understands the requests of `FeatureFormat.mixedRequests`. */
   get mixesRequests(): boolean {
     const outdated = this.dispatcher.calls.outdatedMember(FeatureFormat.mixedRequests);
-    return outdated === undefined && this.hasOldMember !== undefined;
+    return outdated === undefined && this.knowsCluster;
   }
 
   /** The mode that INFO and HELLO report, from which some clients choose their own. */
@@ -186,7 +176,7 @@ export class PortState {
     const { calls } = this.dispatcher;
     this.outages.refresh();
     const limits = calls.hello()?.limits;
-    this.hasOldMember = limits && hasOldLimits(limits);
+    this.knowsCluster = limits !== undefined;
     const { opBytesMax } = limits ?? deriveLimits(VALUE_BYTES_MAX_DEFAULT);
     this.requestBytesMax = opBytesMax - SHORT_KEY_BYTES_MAX - REQUEST_OVERHEAD_BYTES;
     this.isSharded = calls.groupsWith(undefined).length > 1;

@@ -62,7 +62,7 @@ export class Replication {
     const counts = new Map<number, number>();
     for (let pauseMs = 1; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
       for (const { commitIndex, group, voterMatchIndexes: matches = [] } of await this.#poll()) {
-        // The leader has only just been elected, or has a release before 0.7.0.
+        // The leader has only just been elected.
         if (matches.length === 0) return this.guaranteedCount;
         const target = targets.get(group) ?? commitIndex;
         targets.set(group, target);

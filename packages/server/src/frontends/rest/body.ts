@@ -23,8 +23,8 @@ interface BodyOptions {
   readonly budget: BodyBudget;
   /** Called for each request, because the limit can be a replicated setting. */
   readonly bytesMax: () => number;
-  /** Names that setting, or what else fixes the limit. */
-  readonly setting?: () => string;
+  /** Names that setting. */
+  readonly setting?: string;
 }
 
 const rawType = 'application/octet-stream';
@@ -62,7 +62,7 @@ function anyContentType(scope: FastifyInstance): void {
 function rejectionOf(
   { headers }: IncomingMessage,
   bytesMax: number,
-  setting?: () => string,
+  setting?: string,
 ): Error | undefined {
   const encoding = headers['content-encoding'];
   // Reject compressed bodies. The encoding is not stored with a value, so readers could not tell
@@ -75,8 +75,8 @@ function rejectionOf(
     : undefined;
 }
 
-function tooLarge(bytesMax: number, setting: (() => string) | undefined): Error {
-  const source = setting === undefined ? '' : ` (${setting()})`;
+function tooLarge(bytesMax: number, setting: string | undefined): Error {
+  const source = setting === undefined ? '' : ` (${setting})`;
   return rejectedCall('TOO_LARGE', `the body has more than ${bytesMax} bytes${source}`);
 }
 

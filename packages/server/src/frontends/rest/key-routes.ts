@@ -10,14 +10,7 @@ import {
   rejectedCall,
   writtenOf,
 } from '@cashe/client/handlers';
-import {
-  hasOldLimits,
-  limitSource,
-  opFor,
-  type Previous,
-  type ReadResult,
-  VALUE_BYTES_MAX_DEFAULT,
-} from '@cashe/codec';
+import { opFor, type Previous, type ReadResult, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import type { FastifyInstance, FastifyReply, FastifyRequest } from 'fastify';
 import { acceptRawBodies } from './body.js';
 import { countJson, countSchema, countsOf, type JsonCounts } from './counts.js';
@@ -66,9 +59,7 @@ export function addKeyRoutes(scope: FastifyInstance, options: RouteParts): void 
   const bytesMax = (): number => {
     return node.dispatcher.calls.hello()?.limits.valueBytesMax ?? VALUE_BYTES_MAX_DEFAULT;
   };
-  const setting = (): string =>
-    limitSource('value', hasOldLimits(node.dispatcher.calls.hello()?.limits));
-  acceptRawBodies(scope, { budget, bytesMax, setting });
+  acceptRawBodies(scope, { budget, bytesMax, setting: 'cache.max_value_bytes' });
   const url = '/keys/:key';
   const get = served.handle('get', getKey);
   scope.get(url, { schema: getSchema, exposeHeadRoute: false }, get);

@@ -15,14 +15,7 @@ import {
   rejectedCall,
   type SettledOp,
 } from '@cashe/client/handlers';
-import {
-  FeatureFormat,
-  type Op,
-  type OpKind,
-  type Origin,
-  transferMs,
-  VALUE_BYTES_MAX_DEFAULT,
-} from '@cashe/codec';
+import { type Op, type OpKind, type Origin, transferMs, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
 import {
   type AdminCall,
   type AdminResponse,
@@ -201,7 +194,6 @@ export class Dispatcher {
       clock: realClock,
       scheduler: realScheduler,
       processId: randomUUID(),
-      hasOldMember: () => this.calls.outdatedMember(FeatureFormat.manyForwards) !== undefined,
     });
     return this.#blocking;
   }

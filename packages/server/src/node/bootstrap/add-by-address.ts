@@ -21,7 +21,6 @@ import {
   type Introducing,
   IntroductionError,
 } from '../../rpc/index.js';
-import { cacheSettings } from '../../wire/cluster-settings.js';
 import { isUid, isZone, zoneAllowed } from '../../wire/ids.js';
 import { type AdmissionContext, pause } from './admission.js';
 import { recordsOf } from './records.js';
@@ -56,7 +55,6 @@ export async function addByAddress(
   const deadlineMs = ports.nowMs() + remainingMs;
   const hello = calls.hello();
   const genesisRecord = ports.genesisRecord();
-  const { settings } = calls.status();
   if (hello === undefined || genesisRecord === undefined) {
     return rejection(Code.UNAVAILABLE, 'this node does not belong to a cluster yet');
   }
@@ -70,10 +68,7 @@ export async function addByAddress(
   }
   if (denied !== undefined) return rejection(denied.code, denied.message);
   const { nodeId, raftAddress } = added;
-  // Send the cache settings too: a node of the previous release compares them with its own, and
-  // refuses to join if they differ.
-  const cache = settings && cacheSettings(settings);
-  const request = { nodeId, genesisRecord, cache };
+  const request = { nodeId, genesisRecord, cache: undefined };
   const timeoutMs = Math.min(CALL_TIMEOUT_MS, remainingMs);
   const found = await resultOrMessage(ports.introduce(raftAddress, request, timeoutMs));
   if (typeof found === 'string') {

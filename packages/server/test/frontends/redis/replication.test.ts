@@ -29,7 +29,7 @@ it('waits for earlier writes only, and polls once for all clients', async () => 
   expect(statusOf).toHaveBeenCalledTimes(1);
 });
 
-it('counts the majority at once if the leader has an older release', async () => {
+it('counts the majority at once if the leader reports no progress yet', async () => {
   const { replication, statusOf } = following([]);
   expect(await replication.waitFor(2, 60_000)).toBe(1);
   expect(statusOf).toHaveBeenCalledTimes(1);

@@ -87,7 +87,7 @@ export class Hash {
       if (old !== undefined) this.#deleteExpiring(element, old);
       return;
     }
-    context.requireFormat(FeatureFormat.fieldTtls, 'TTLs of hash fields');
+    context.useFormat(FeatureFormat.fieldTtls);
     if (this.#offsetMs === undefined) {
       elements.put(HASH_CLOCK, '0');
       this.#offsetMs = 0;

@@ -19,7 +19,8 @@ export function cancelDeliveries(stream: Stream, ids: readonly StreamId[]): void
   for (const group of groups) {
     for (const id of ids) {
       const pending = group.pending(id);
-      if (pending === undefined || !context.tryFormat(FeatureFormat.cancelledEntries)) continue;
+      if (pending === undefined) continue;
+      context.useFormat(FeatureFormat.cancelledEntries);
       group.assign({ ...pending, isCancelled: true }, pending);
     }
   }
@@ -33,5 +34,6 @@ export function isCancelled(context: CommandContext, key: Bytes, group: Bytes, i
 /** Redis's format has no mark, so a missing entry counts as deleted if XDEL has reached its ID. */
 export function isCancelledOnRestore(stream: Stream, id: StreamId): boolean {
   const mayBeDeleted = id <= stream.metadata().maxDeletedId && stream.get(id) === undefined;
-  return mayBeDeleted && stream.context.tryFormat(FeatureFormat.cancelledEntries);
+  if (mayBeDeleted) stream.context.useFormat(FeatureFormat.cancelledEntries);
+  return mayBeDeleted;
 }

@@ -96,7 +96,7 @@ export class ConsumerGroup {
   }
 
   moveTo(position: GroupPosition, isQuiet = false): void {
-    this.stream.context.requireFormat(FeatureFormat.consumerGroups, 'consumer groups');
+    this.stream.context.useFormat(FeatureFormat.consumerGroups);
     this.#position = position;
     const { lastId, entriesRead = UNKNOWN, accounted, isUnread } = position;
     const parts = [lastId, String(entriesRead)];
@@ -128,9 +128,10 @@ export class ConsumerGroup {
     return value === undefined ? undefined : consumerOf(name, value);
   }
 
-  /** Equal times are stored once, which is the only form that older releases read. */
+  /** Equal times are stored once. */
   putConsumer({ name, seenMs, activeMs }: Consumer, isQuiet = false): void {
-    const hasBoth = activeMs !== seenMs && this.stream.context.tryFormat(FeatureFormat.activeTimes);
+    const hasBoth = activeMs !== seenMs;
+    if (hasBoth) this.stream.context.useFormat(FeatureFormat.activeTimes);
     const value = hasBoth ? `${seenMs} ${activeMs}` : String(seenMs);
     this.#elements.put(CONSUMER + this.#scope + name, value, isQuiet);
   }

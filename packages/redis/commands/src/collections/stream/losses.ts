@@ -14,7 +14,7 @@ export function countLost(group: ConsumerGroup, isUnread = false): bigint {
   const accounted = stream.metadata().entriesAdded - BigInt(group.undeliveredCount);
   const isCurrent = accounted === position.accounted && !position.isUnread;
   if (isCurrent || context.consumerBytesLeft < COUNT_BYTES) return 0n;
-  if (!context.tryFormat(FeatureFormat.groupAccounts)) return 0n;
+  context.useFormat(FeatureFormat.groupAccounts);
   group.moveTo({ ...position, accounted, isUnread }, true);
   const lost = accounted - (position.accounted ?? accounted);
   return lost > 0n ? lost : 0n;

@@ -1,12 +1,5 @@
 /** The subcommands of CLIENT for client-side caching. */
-import {
-  type Bytes,
-  type CommandArgs,
-  detached,
-  FeatureFormat,
-  OK_REPLY,
-  type Reply,
-} from '@cashe/codec';
+import { type Bytes, type CommandArgs, detached, OK_REPLY, type Reply } from '@cashe/codec';
 import { CommandError, integerOf } from '@cashe/commands';
 import type { Later } from '../client.js';
 import type { Subcommand } from '../commands/subcommands.js';
@@ -59,12 +52,6 @@ function tracking(client: Connection, args: CommandArgs, find: FindClient): Repl
 function start(client: Connection, options: TrackingOptions): Later {
   const { port } = client;
   const table = port.tracking;
-  const outdated = port.dispatcher.calls.outdatedMember(FeatureFormat.tracking);
-  if (outdated !== undefined) {
-    throw new CommandError(
-      `ERR CLIENT TRACKING needs a newer release on node ${outdated}: upgrade it`,
-    );
-  }
   return (responder) => {
     const mayRead = (key: Bytes): boolean => port.mayRead(client.origin.principal, key);
     const started = new ClientTracking(client, table, options, mayRead, () => {

@@ -120,7 +120,6 @@ export class CommandLog implements CommandLogPort {
       const value = { ...news, isMonitoring: this.#isMonitoring };
       this.#options.relay(nodeId, { $case: 'commandNews', value }, byNode(ownId), {
         write: (_response, written) => written(),
-        // A member of an older release rejects the call.
         end: (failure) => done(failure === undefined),
         onClosed: () => undefined,
       });

@@ -14,29 +14,7 @@ import {
   type WaitPart,
   type WaitPlan,
 } from '@cashe/client/commands';
-import {
-  asWoken,
-  type Bytes,
-  binaryOfText,
-  Code,
-  type CommandArgs,
-  type CommandUnit,
-  type CommandWait,
-  decodeReply,
-  encodeReply,
-  errorReply,
-  isEncodedNull,
-  NULL_ARRAY,
-  noKeyGroups,
-  type Origin,
-  type Protocol,
-  type ReadBatch,
-  type Reply,
-  RoutingKeys,
-  unitOf,
-  WOKEN_COMMAND,
-  waitBatch,
-} from '@cashe/codec';
+import { asWoken, type Bytes, binaryOfText, Code, type CommandArgs, type CommandUnit, type CommandWait, decodeReply, encodeReply, errorReply, isEncodedNull, NULL_ARRAY, noKeyGroups, type Origin, type Protocol, type ReadBatch, type Reply, RoutingKeys, unitOf, waitBatch } from '@cashe/codec';
 import { resolveCommand, waitPlanOf } from '@cashe/commands';
 import { type Calls, type Clock, Quotas, type Scheduler } from '@cashe/host';
 
@@ -68,21 +46,17 @@ interface BlockingOptions {
   /** Distinguishes this process's waiters from those of all others. */
   readonly processId: string;
   readonly blockedMax?: number;
-  /** Whether a member's release is from before log format 17. */
-  readonly hasOldMember?: () => boolean;
 }
 
 /**
  * Maximum blocked commands per node. Each one's long poll may be forwarded to the leader, so this
- * is half the limit on calls forwarded to one peer, which is lower in older releases.
+ * is half the limit on calls forwarded to one peer.
  */
 const BLOCKED_MAX = 16_384;
-const BLOCKED_MAX_WITH_OLD_MEMBER = 2048;
 /** In the quota, a command counts once for each started multiple of this size. */
 const BYTES_PER_CALL = 64 * 1024;
 const WAIT_MS = 4000;
 const RETRY_MS = 50;
-const UNKNOWN_TO_LEADER: Bytes = `-ERR unknown command '${WOKEN_COMMAND}'`;
 /** Errors of a poll that no retry can fix. */
 const LASTING: ReadonlySet<Code> = new Set([
   Code.INVALID_ARGUMENT,
@@ -112,10 +86,7 @@ export class BlockingCommands {
   #lastId = 0;
 
   constructor(options: BlockingOptions) {
-    const { blockedMax, hasOldMember } = options;
-    this.quotas = new Quotas('blockedCalls', () => {
-      return blockedMax ?? (hasOldMember?.() ? BLOCKED_MAX_WITH_OLD_MEMBER : BLOCKED_MAX);
-    });
+    this.quotas = new Quotas('blockedCalls', () => options.blockedMax ?? BLOCKED_MAX);
     this.#shared = {
       ...options,
       quotas: this.quotas,
@@ -193,18 +164,9 @@ class Call implements BlockingPorts<Bytes> {
     done: (reply: Bytes, isRetryable: boolean) => void,
   ): void {
     const mayPop = purpose === 'woken' || purpose === 'reserved';
-    const mayName = this.#plan?.consumes === true && this.#shared.hasOldMember?.() !== true;
-    const send = (sent: CommandUnit): void => {
-      const onReply = (reply: Bytes, isRetryable: boolean = false): void => {
-        // A node that is still joining does not know the leader's release.
-        if (sent !== unit && reply.startsWith(UNKNOWN_TO_LEADER)) send(unit);
-        else done(reply, isRetryable);
-      };
-      this.#request.execute(sent, onReply, mayPop);
-    };
-    send(
-      mayName || purpose === 'reserved' ? unitOf(asWoken(this.#polls.id, unit.commands[0]!)) : unit,
-    );
+    const isNamed = this.#plan?.consumes === true || purpose === 'reserved';
+    const sent = isNamed ? unitOf(asWoken(this.#polls.id, unit.commands[0]!)) : unit;
+    this.#request.execute(sent, (reply, isRetryable = false) => done(reply, isRetryable), mayPop);
   }
 
   admit(): Bytes | undefined {
