@@ -9,7 +9,7 @@ import {
   waitUntil,
 } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
-import { FORMAT_VERSION } from '@cashe/codec';
+import { BASE_FORMAT, FORMAT_VERSION } from '@cashe/codec';
 import { AutoSplit } from '@cashe/proto';
 import { afterEach, expect, it } from '@jest/globals';
 import { cashe } from '../../packages/cli/test/support/command.js';
@@ -124,11 +124,11 @@ afterEach(async () => {
   await Promise.all(closers.splice(0).map((close) => close()));
 });
 
-async function startLoaded(old: string, groups: number) {
+async function startLoaded(old: string, groups: number, ...flags: string[]) {
   const hand = await ByHand.plan(...ids);
   closers.push(() => hand.end());
   const cluster = new MixedCluster(hand, await freePorts(ids.length), groups);
-  await Promise.all(initial.map((id) => cluster.start(id, old)));
+  await Promise.all(initial.map((id) => cluster.start(id, old, ...flags)));
   const options = { endpoints: hand.endpoints(...initial), ...timeouts };
   const oldSdk: Cashe = await sdkOf(old).connect(options);
   const newSdk = await connect(options);
@@ -261,11 +261,10 @@ it('merges the shards that the old release split', async () => {
   expect(await oldSdk.get('b')).toBe('moved');
 });
 
-it('goes back to the previous release while the nodes keep its log format', async () => {
+it('upgrades and goes back while the nodes keep the oldest log format', async () => {
   const old = previousRelease();
-  const { cluster, step, oldSdk, fill } = await startLoaded(old, 2);
-  const format = (await cluster.hand.status('a')).formatVersionMax;
-  const keep = `--max-log-format=${format}`;
+  const keep = `--max-log-format=${BASE_FORMAT}`;
+  const { cluster, step, oldSdk, fill } = await startLoaded(old, 2, keep);
   const status = async (): Promise<string> => {
     const { code, text } = await cashe([
       'status',
@@ -287,8 +286,7 @@ it('goes back to the previous release while the nodes keep its log format', asyn
   await restart(initial, current, keep);
   await step(() => Promise.all(initial.map((id) => cluster.compacts(id, fill))), CYCLE);
   await step(() => cluster.start('d', current, keep));
-  const isNewer = format < FORMAT_VERSION;
-  expect((await status()).includes(`log format ${format} is kept by a, b, c, d`)).toBe(isNewer);
+  expect(await status()).toContain(`log format ${BASE_FORMAT} is kept by a, b, c, d`);
 
   // These would use the new format.
   const redis = new RespClient(cluster.redis.get('a') ?? '');

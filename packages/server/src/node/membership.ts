@@ -1,5 +1,11 @@
 /** A node's own membership tasks: updating its record, and leader transfer at shutdown. */
-import { byNode, type Logger, type NodeCalls, type ReplicaAddress, type TimerHandle } from '@cashe/host';
+import {
+  byNode,
+  type Logger,
+  type NodeCalls,
+  type ReplicaAddress,
+  type TimerHandle,
+} from '@cashe/host';
 import type { RaftCore, RaftStatus, ReplicaId } from '@cashe/raft';
 import type { NodeRecord } from '@cashe/store';
 import type { LocalIdentity } from '../rpc/index.js';

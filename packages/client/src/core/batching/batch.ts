@@ -1,4 +1,14 @@
-import { type Consistency, ENTRY_BYTES_FLOOR, encodedOpBytes, type Limits, OpsEncoder, opWeight, quoted, SCANS_PER_BATCH_MAX, TAG_BYTES } from '@cashe/codec';
+import {
+  type Consistency,
+  ENTRY_BYTES_FLOOR,
+  encodedOpBytes,
+  type Limits,
+  OpsEncoder,
+  opWeight,
+  quoted,
+  SCANS_PER_BATCH_MAX,
+  TAG_BYTES,
+} from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';
 import type { CallQueue } from '../calls/call-queue.js';
 import type { CallTrace, OpCall } from '../calls/op-call.js';

@@ -2,7 +2,14 @@ import { slotOfKey } from '../cluster/slot.js';
 import { Code } from '../code.js';
 import { countArguments } from '../commands/argument-count.js';
 import { CodecError } from '../errors.js';
-import { argumentsMaxFor, type DerivedLimits, INTEGER_MAX, LARGE_FORMAT, SHORT_KEY_BYTES_MAX, TAG_BYTES } from '../limits.js';
+import {
+  argumentsMaxFor,
+  type DerivedLimits,
+  INTEGER_MAX,
+  LARGE_FORMAT,
+  SHORT_KEY_BYTES_MAX,
+  TAG_BYTES,
+} from '../limits.js';
 import { quoted } from '../text/quoted.js';
 import type { LoggedRejection } from '../types.js';
 import { readLength } from '../wire/varint.js';

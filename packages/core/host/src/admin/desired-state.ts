@@ -4,7 +4,28 @@
  * completes once all shards have applied it.
  */
 
-import { type AccessPolicy, type AccessToken, Code, type ControlOp, changedSettings, changesWithin, decodeKeyMoves, decodeShardBudgets, emptyPlan, equalBytes, internalSettings, isEmptyPlan, KeyGroups, NO_KEY_GROUPS, permissionsOf, type Settings, type SettingsChanges, SLOT_COUNT, validateAccessPolicy, validateSettings } from '@cashe/codec';
+import {
+  type AccessPolicy,
+  type AccessToken,
+  Code,
+  type ControlOp,
+  changedSettings,
+  changesWithin,
+  decodeKeyMoves,
+  decodeShardBudgets,
+  emptyPlan,
+  equalBytes,
+  internalSettings,
+  isEmptyPlan,
+  KeyGroups,
+  NO_KEY_GROUPS,
+  permissionsOf,
+  type Settings,
+  type SettingsChanges,
+  SLOT_COUNT,
+  validateAccessPolicy,
+  validateSettings,
+} from '@cashe/codec';
 import { encodeAccessPolicy, hasOneShard, slotHashError } from '@cashe/store';
 import { commonFormat } from '../context/version-gate.js';
 import type { AdminContext } from '../control/admin-context.js';
@@ -165,8 +186,13 @@ export class DesiredState {
   #cancelUnplannedRegrouping(): void {
     const meta = this.#meta;
     if (!meta.store.slots.keys.hasNext || !meta.leads || this.#updating.has(0)) return;
-    const control = { kind: 'changeSettings', changes: { nextKeyGroups: '' }, revision: 0 } as const;
-    if (meta.proposeControl(control, Infinity, () => this.#updating.delete(0))) this.#updating.add(0);
+    const control = {
+      kind: 'changeSettings',
+      changes: { nextKeyGroups: '' },
+      revision: 0,
+    } as const;
+    if (meta.proposeControl(control, Infinity, () => this.#updating.delete(0)))
+      this.#updating.add(0);
   }
 
   #awaitsOrder({ store }: StateReplica): boolean {

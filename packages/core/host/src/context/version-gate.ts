@@ -3,11 +3,22 @@
  * apply is rejected, naming that member, until all are upgraded. See
  * docs/internals/formats.md#format-versions.
  */
-import { BASE_FORMAT, FORMAT_VERSION, Code, type DecodedOp, type DecodedOps, decodeTransaction, FeatureFormat, formatOf, formatOfKeys, isWildcardTag, TAGS_FORMAT } from '@cashe/codec';
+import {
+  BASE_FORMAT,
+  Code,
+  type DecodedOp,
+  type DecodedOps,
+  decodeTransaction,
+  FeatureFormat,
+  FORMAT_VERSION,
+  formatOf,
+  formatOfKeys,
+  isWildcardTag,
+  TAGS_FORMAT,
+} from '@cashe/codec';
 import type { NodeRecord, StateMachine } from '@cashe/store';
 
 type Shard = Pick<StateMachine, 'roundFormat'>;
-
 
 /** The decoded ops of a batch. */
 type Ops = Omit<Extract<DecodedOps, { kind: 'ops' }>, 'kind'>;

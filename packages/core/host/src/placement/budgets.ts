@@ -16,7 +16,14 @@ import {
 import { shardsOf } from '@cashe/store';
 import type { Clock, Logger } from '../ports.js';
 import { type BudgetShard, heldBy, planBudgets, rivalsOnFullNodes } from './budget-plan.js';
-import { assigned, leastPart, type Meta, nodeBudget, type Reports, shardsByNode } from './shard-memory.js';
+import {
+  assigned,
+  leastPart,
+  type Meta,
+  nodeBudget,
+  type Reports,
+  shardsByNode,
+} from './shard-memory.js';
 
 interface BudgetParts {
   readonly clock: Clock;

@@ -8,7 +8,14 @@
  */
 import { noReach, type Reach } from '../replica/loan-wait.js';
 import type { MovingReplica } from './migration-job.js';
-import { leastPart, type Meta, nodeBudget, type Reports, ROUNDING_SLOTS, shardsByNode } from './shard-memory.js';
+import {
+  leastPart,
+  type Meta,
+  nodeBudget,
+  type Reports,
+  ROUNDING_SLOTS,
+  shardsByNode,
+} from './shard-memory.js';
 
 /**
  * A shard's memory in parts of a node. Slots could not be added up, because shards apply a new
@@ -44,8 +51,7 @@ export class MemoryView {
     this.#nodes = shardsByNode(meta).map((groups) => [0, ...groups]);
     for (const group of new Set(this.#nodes.flat())) {
       const replica = replicaOf(group);
-      const isCurrent =
-        replica !== undefined && (group === 0 || replica.isSettled);
+      const isCurrent = replica !== undefined && (group === 0 || replica.isSettled);
       this.#holdings.set(
         group,
         isCurrent ? holdingOf(replica) : reportedHolding(meta, group, reported),
@@ -79,8 +85,7 @@ export class MemoryView {
     const [free, evictable] = [leftBy('used'), leftBy('pinned')];
     const unclaimed = perNode * this.#leftFor([group]);
     // Only a plan makes other shards evict, and there is none during a migration.
-    if (meta.groups().split !== undefined)
-      return { free, unclaimed, evictable: free, perNode };
+    if (meta.groups().split !== undefined) return { free, unclaimed, evictable: free, perNode };
     return group === 0 ? noReach : { free, unclaimed, evictable, perNode };
   }
 

@@ -276,7 +276,11 @@ export class SlotMigration {
       attempt === 0
         ? (slot: number) => !slots.owns(slot)
         : (slot: number) => slot >= first && slot < end;
-    const walk = from.store.walkKeys({ isWanted: isWalked, keysOnly: attempt === 0, withAges: true });
+    const walk = from.store.walkKeys({
+      isWanted: isWalked,
+      keysOnly: attempt === 0,
+      withAges: true,
+    });
     const terms = [from.term, into.term] as const;
     const begun = { walk, from, into, store: from.store, terms, attempt, first, end };
     this.#walk = { ...begun, givenAtMs: 0, portions: 0, inFlight: 0, hasFailed: false };

@@ -1,5 +1,18 @@
 /** Describes what a split would do: which keys stay together, and how large each shard becomes. */
-import { Code, databaseOfStored, decodeKeyUse, groupsToApply, groupText, hashTag, joinKeyGroups, KeyGroups, keyOfStored, quantity, SplitHold } from '@cashe/codec';
+import {
+  Code,
+  databaseOfStored,
+  decodeKeyUse,
+  describeSplitHolds,
+  groupsToApply,
+  groupText,
+  hashTag,
+  joinKeyGroups,
+  KeyGroups,
+  keyOfStored,
+  quantity,
+  SplitHold,
+} from '@cashe/codec';
 import { hasOneShard, type StateMachine, shardsOf, splitRanges } from '@cashe/store';
 import { findingsOf } from '../compat/all-groups.js';
 import { rejection } from '../control/rejection.js';
@@ -139,5 +152,5 @@ function skewWarnings({ keyGroups, shards }: Pick<SplitPlan, 'keyGroups' | 'shar
 function holdWarnings(meta: Meta): string[] {
   if (!hasOneShard(meta.groups())) return [];
   const served = SplitHold.REDIS_PORT | SplitHold.SPANNED_SLOTS;
-  return [...describeSplitHolds(meta.settings().splitHolds & ~served)];
+  return describeSplitHolds(meta.settings().splitHolds & ~served);
 }

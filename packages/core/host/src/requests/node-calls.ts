@@ -3,7 +3,27 @@
  * a follower that can serve the read, and otherwise forwards it to the leader. A forwarded request
  * is forwarded again only if it is on a detour, and only its originator retries it.
  */
-import { type AccessPolicy, batchBytes, type CloseSession, Code, Consistency, fillBlanks, type GroupLeader, isOpenPolicy, type OpenSession, type OpRejection, type Origin, Outcome, type ReadBatch, type ReadResponse, type SessionCallResponse, type SpanId, SplitHold, type WriteBatch, type WriteResponse } from '@cashe/codec';
+import {
+  type AccessPolicy,
+  batchBytes,
+  type CloseSession,
+  Code,
+  Consistency,
+  fillBlanks,
+  type GroupLeader,
+  isOpenPolicy,
+  type OpenSession,
+  type OpRejection,
+  type Origin,
+  Outcome,
+  type ReadBatch,
+  type ReadResponse,
+  type SessionCallResponse,
+  type SpanId,
+  SplitHold,
+  type WriteBatch,
+  type WriteResponse,
+} from '@cashe/codec';
 import { namedShard } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import { type Changes, changesOf } from '../access/audited-changes.js';

@@ -104,7 +104,7 @@ describe("settings that exceed a node's memory", () => {
   });
 });
 
-describe("the old record of a member that has not started since its upgrade", () => {
+describe('the old record of a member that has not started since its upgrade', () => {
   const changes = { entriesMax: 7, defaultTtlMs: 1000 };
   const call = { kind: 'changeSettings', changes } as const;
   const older = {

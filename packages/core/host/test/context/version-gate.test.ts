@@ -1,6 +1,14 @@
 // An op that a member's older release could not apply is rejected individually, naming that member.
 // Once all members support it, the entry records the format version that it needs.
-import { BASE_FORMAT, FORMAT_VERSION, Code, DecodedOp, deriveLimits, opFor, TAGS_FORMAT } from '@cashe/codec';
+import {
+  BASE_FORMAT,
+  Code,
+  DecodedOp,
+  deriveLimits,
+  FORMAT_VERSION,
+  opFor,
+  TAGS_FORMAT,
+} from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../../server/test/support/origins.js';

@@ -2,9 +2,9 @@
 // states, with control ops that are applied when the test says so.
 import { Code, type ControlOp } from '@cashe/codec';
 import type { SlotState } from '@cashe/store';
-import { beforeEach, jest, describe, expect, it } from '@jest/globals';
-import { SplitBudget } from '../../src/placement/split-budget.js';
+import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { SlotMigration } from '../../src/placement/slot-migration.js';
+import { SplitBudget } from '../../src/placement/split-budget.js';
 
 type Parts = ConstructorParameters<typeof SlotMigration>[0];
 type Moving = NonNullable<ReturnType<Parts['replicaOf']>>;

@@ -1,6 +1,18 @@
 /** What the evaluator needs from the node and from the caller. */
 
-import { type Bytes, type CommandArgs, type Digest, type KeyGroups, type KeyPage, type KeyView, type NewEffect, type Reply, type ShardReply, type StoredValue, type UsedKey } from '@cashe/codec';
+import {
+  type Bytes,
+  type CommandArgs,
+  type Digest,
+  type KeyGroups,
+  type KeyPage,
+  type KeyView,
+  type NewEffect,
+  type Reply,
+  type ShardReply,
+  type StoredValue,
+  type UsedKey,
+} from '@cashe/codec';
 import type { EventClass } from '../command.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 import type { LoadObserver } from './invalidations.js';

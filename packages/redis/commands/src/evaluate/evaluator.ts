@@ -3,7 +3,26 @@
  * writes of those before it. The store is not changed; the caller logs the buffered writes. See
  * docs/internals/commands.md.
  */
-import { type Bytes, type CommandRequest, type CommandResult, type CommandUnit, type Crossing, type EffectList, type EncodedReply, encodeLargeReply, encodeReply, errorReply, type HeldReplies, isSmallReply, type LentReply, PIECE_DIGEST_BYTES, type ReplyMemory, ReplyShortener, type ScriptWrites, type StoredValue } from '@cashe/codec';
+import {
+  type Bytes,
+  type CommandRequest,
+  type CommandResult,
+  type CommandUnit,
+  type Crossing,
+  type EffectList,
+  type EncodedReply,
+  encodeLargeReply,
+  encodeReply,
+  errorReply,
+  type HeldReplies,
+  isSmallReply,
+  type LentReply,
+  PIECE_DIGEST_BYTES,
+  type ReplyMemory,
+  ReplyShortener,
+  type ScriptWrites,
+  type StoredValue,
+} from '@cashe/codec';
 import { isWrite } from '../command.js';
 import { CommandError, LimitError } from '../errors.js';
 import { LOGGED_READ_BYTES_MAX, STEPS_MAX } from '../limits.js';

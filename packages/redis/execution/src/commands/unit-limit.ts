@@ -1,6 +1,13 @@
 /** Limits the work of each command, transaction or script in one batch. */
 import { type CommandArgs, type CommandRequest, type CommandUnit, type Origin } from '@cashe/codec';
-import { exceedsTime, LimitError, NeedsLongRun, overTime, STEPS_MAX, type WorkLimit } from '@cashe/commands';
+import {
+  exceedsTime,
+  LimitError,
+  NeedsLongRun,
+  overTime,
+  STEPS_MAX,
+  type WorkLimit,
+} from '@cashe/commands';
 import { type LongRun, signatureOf } from '@cashe/host/executor';
 import type { CommandContext } from '../command-ports.js';
 

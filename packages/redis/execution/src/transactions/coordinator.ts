@@ -2,7 +2,19 @@
  * The meta group's side of two-phase commit. Its leader runs one span at a time, so shards never
  * wait for each other in a cycle. See docs/internals/transactions.md.
  */
-import { batchBytes, type CommandRequest, compareSpans, isCoordinated, type KeyGroups, NO_LIBRARIES, type SlotMap, type SpanId, STALLING_BYTES_MIN, transferMs, unpackSlots } from '@cashe/codec';
+import {
+  batchBytes,
+  type CommandRequest,
+  compareSpans,
+  isCoordinated,
+  type KeyGroups,
+  NO_LIBRARIES,
+  type SlotMap,
+  type SpanId,
+  STALLING_BYTES_MIN,
+  transferMs,
+  unpackSlots,
+} from '@cashe/codec';
 import { listedKeys } from '@cashe/commands';
 import { CUT_MS, CUTS_MAX, type QueuedWrite } from '@cashe/host/executor';
 import type { CommandContext } from '../command-ports.js';

@@ -79,7 +79,9 @@ class Shard extends Driver {
       ...opFor.increment('n', { by: 1 }),
       idempotency: encodeIdempotencyToken(this.token('')),
     };
-    return this.write([op], { formatVersion: FeatureFormat.recordPools }).exceptions[0].code === Code.OK;
+    return (
+      this.write([op], { formatVersion: FeatureFormat.recordPools }).exceptions[0].code === Code.OK
+    );
   }
 
   fill(command: (number: number) => string[]): number {

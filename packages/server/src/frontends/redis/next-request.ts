@@ -46,11 +46,7 @@ export function nextRequest(
       (coversOnlyShard(unit, owner) || !isSpread(unit, owner)),
   );
   const { calls } = owner.port.dispatcher;
-  if (
-    run.length < units.length &&
-    acrossCountMax > 0 &&
-    isSharded
-  ) {
+  if (run.length < units.length && acrossCountMax > 0 && isSharded) {
     // A group that is down must delay only the commands that need it, and those after them.
     const isUp = calls
       .leaders()

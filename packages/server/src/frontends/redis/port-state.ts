@@ -1,6 +1,15 @@
 /** What the connections of one Redis port share. */
 import { randomInt } from 'node:crypto';
-import { AccessChecks, type AccessPolicy, type Bytes, deriveLimits, FeatureFormat, type Permissions, SHORT_KEY_BYTES_MAX, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
+import {
+  AccessChecks,
+  type AccessPolicy,
+  type Bytes,
+  deriveLimits,
+  FeatureFormat,
+  type Permissions,
+  SHORT_KEY_BYTES_MAX,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '@cashe/codec';
 import { ANONYMOUS, grantedText, type Logger, Quotas } from '@cashe/host';
 import type { ClusterMode, NodeOptions } from '../../config/options.js';
 import type { HostPort } from '../../net/address.js';

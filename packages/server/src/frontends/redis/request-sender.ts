@@ -355,8 +355,7 @@ export class RequestSender implements Caller, Request {
     const database = this.#database;
     const { protocol, tracking } = this.#owner;
     const writer = tracking === undefined || this.isQuery ? 0 : tracking.writer;
-    const connection =
-      this.#listener.usesScripts && this.#port.knowsCluster ? this.#owner.id : 0;
+    const connection = this.#listener.usesScripts && this.#port.knowsCluster ? this.#owner.id : 0;
     const replyMemory =
       this.isQuery || this.to === 'shard' ? this.#port.replyBuffers.take : undefined;
     return {

@@ -15,7 +15,13 @@ import {
   rejectedCall,
   type SettledOp,
 } from '@cashe/client/handlers';
-import { type Op, type OpKind, type Origin, transferMs, VALUE_BYTES_MAX_DEFAULT } from '@cashe/codec';
+import {
+  type Op,
+  type OpKind,
+  type Origin,
+  transferMs,
+  VALUE_BYTES_MAX_DEFAULT,
+} from '@cashe/codec';
 import {
   type AdminCall,
   type AdminResponse,

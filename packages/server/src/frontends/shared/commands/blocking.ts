@@ -14,7 +14,28 @@ import {
   type WaitPart,
   type WaitPlan,
 } from '@cashe/client/commands';
-import { asWoken, type Bytes, binaryOfText, Code, type CommandArgs, type CommandUnit, type CommandWait, decodeReply, encodeReply, errorReply, isEncodedNull, NULL_ARRAY, noKeyGroups, type Origin, type Protocol, type ReadBatch, type Reply, RoutingKeys, unitOf, waitBatch } from '@cashe/codec';
+import {
+  asWoken,
+  type Bytes,
+  binaryOfText,
+  Code,
+  type CommandArgs,
+  type CommandUnit,
+  type CommandWait,
+  decodeReply,
+  encodeReply,
+  errorReply,
+  isEncodedNull,
+  NULL_ARRAY,
+  noKeyGroups,
+  type Origin,
+  type Protocol,
+  type ReadBatch,
+  type Reply,
+  RoutingKeys,
+  unitOf,
+  waitBatch,
+} from '@cashe/codec';
 import { resolveCommand, waitPlanOf } from '@cashe/commands';
 import { type Calls, type Clock, Quotas, type Scheduler } from '@cashe/host';
 

@@ -78,11 +78,7 @@ function shardOf(group: number, slots: number, layout: Layout, reports: Reports)
   };
 }
 
-function nodeOf(
-  member: MemberView,
-  reports: Reports,
-  shards: ShardOverview[],
-): NodeOverview {
+function nodeOf(member: MemberView, reports: Reports, shards: ShardOverview[]): NodeOverview {
   const { nodeId, clientAddress, zone, cordoned, leaving } = member;
   const report = reports.get(nodeId);
   const places = shards.flatMap(({ replicas }) => replicas.filter((one) => one.nodeId === nodeId));
@@ -132,10 +128,7 @@ function outages(shards: readonly ShardOverview[], nodes: readonly NodeOverview[
   );
 }
 
-function nodeProblems(
-  { nodeId }: NodeOverview,
-  report: NodeReport | undefined,
-): string[] {
+function nodeProblems({ nodeId }: NodeOverview, report: NodeReport | undefined): string[] {
   if (report === undefined) return [`Node ${nodeId} does not respond.`];
   const others = [...(report.health?.warnings ?? []), ...stepSentences(nodeId, report.steps)];
   if (report.problems.length === 0) return others;
