@@ -47,7 +47,6 @@ export {
   commonPatterns,
   databasesOf,
   familyOf,
-  maskedKey,
   type UsedKey,
 } from './cluster/key-families.js';
 export { KeyGroups, noKeyGroups, type SlotHash } from './cluster/key-groups.js';
@@ -67,13 +66,10 @@ export {
 export {
   decodeKeyUse,
   encodeKeyUse,
-  groupsToApply,
-  isOverflowing,
   joinKeyGroups,
   joinKeyUse,
   type KeyUse,
   noKeyUse,
-  OLDER_SDK,
 } from './cluster/key-use.js';
 export {
   formatKeyspaceEvents,
@@ -552,6 +548,7 @@ export {
   type WatchQuery,
 } from './ops/watch.js';
 export { coarsenTags, isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
+export { CLIENT_FLAGS, hasClientFlags, OUTDATED_CLIENT } from './session/client-flags.js';
 export {
   decodeForwardRequest,
   decodeForwardResponse,

@@ -297,7 +297,7 @@ export interface ClientHello {
   readonly protocolVersions: readonly number[];
   readonly clusterId: string;
   readonly clientName: string;
-  /** Whether the client accepts messages of up to MESSAGE_BYTES_LIMIT. */
+  /** A node serves only clients that set these four flags; see `CLIENT_FLAGS`. */
   readonly acceptsLargeMessages?: boolean;
   readonly knowsKeyGroups?: boolean;
   readonly runsAcrossShards?: boolean;
@@ -314,9 +314,8 @@ export interface WriteBatch {
   readonly ops: Uint8Array;
   /** Trace context of the client's span, if sampled. It is never written to the Raft log. */
   readonly traceparent?: string;
-  /** The cluster has key groups, but the client routes by the plain hash of each key. */
+  /** Set by a node of 0.13.0 for a client that does not route by key groups. */
   readonly ignoresKeyGroups?: boolean;
-  /** With `ignoresKeyGroups`: the client repeats the reads that follow a redirected write. */
   readonly repeatsEarlyReads?: boolean;
   /** The ops that the client has shed since its last batch. */
   readonly shedOps?: number;

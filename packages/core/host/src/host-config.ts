@@ -43,8 +43,6 @@ export interface HostConfig extends CoreConfig {
   readonly readOpsPerStepMax: number;
   /** Value bytes in one read response. Ops beyond the limit get RETRY. */
   readonly readAnswerBytesMax: number;
-  /** How long a read batch waits for its session's earlier writes to arrive; then it gets RETRY. */
-  readonly readWaitMs: number;
   /**
    * If a recent commit took less than this, commands wait for the round in flight instead of
    * starting an early round.
@@ -140,7 +138,6 @@ export function hostConfig(overrides: Partial<HostConfig> = {}): HostConfig {
     waitedKeysMax: 65_536,
     readOpsPerStepMax: 16_384,
     readAnswerBytesMax: 4 * MIB,
-    readWaitMs: 50,
     quickCommitMs: 2,
     changeBytesMax: 64 * MIB,
     loadTokenBytesMax: 128 * MIB,

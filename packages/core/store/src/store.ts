@@ -372,10 +372,6 @@ export class Store implements StateMachine {
     return this.sessions.settled(batch);
   }
 
-  hasRedirects(session: number): boolean {
-    return this.sessions.hasRedirects(session);
-  }
-
   watchSessions(watcher: SessionWatcher | undefined): void {
     this.sessions.watch(watcher);
   }

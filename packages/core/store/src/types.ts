@@ -284,8 +284,6 @@ export interface StateMachine {
    */
   admitRound(): RoundAdmission;
   session(id: number): SessionPosition | undefined;
-  /** Whether one of the session's unacknowledged responses redirects an op. */
-  hasRedirects(session: number): boolean;
   /**
    * Returns the batch's cached response, or an error if its session can never execute it. Returns
    * undefined if the batch has not been executed but still could be. Does not change state.

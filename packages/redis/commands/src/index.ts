@@ -31,7 +31,6 @@ export {
   type EvaluatedRequest,
   Evaluator,
   isReadOnlyUnit,
-  mayRunAcross,
   type RequestBudget,
   type ReserveClaim,
 } from './evaluate/evaluator.js';

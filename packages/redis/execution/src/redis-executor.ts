@@ -7,14 +7,12 @@ import type {
   NewExecutor,
   Queries,
   QueuedRead,
-  QueuedWrite,
 } from '@cashe/host/executor';
 import type { CommandContext, CommandPorts } from './command-ports.js';
 import { CommandReplica } from './command-replica.js';
 import { isForLeader } from './commands/leader-queries.js';
 import { BatchQueries } from './commands/queries.js';
 import { RoundProposer } from './commands/round-proposer.js';
-import { HashRoutedWrites } from './compat/hash-routed-writes.js';
 import { decodeCall, decoded, decodeId, encodeCall } from './transactions/messages.js';
 import type { LocalReplica, Respond } from './transactions/span-role.js';
 
@@ -29,7 +27,6 @@ class RedisExecutor implements CommandExecutor {
   readonly replica: CommandReplica;
   readonly #context: CommandContext;
   readonly #rounds: RoundProposer;
-  readonly #hashRouted: HashRoutedWrites;
 
   constructor(owner: ExecutorOwner, context: CommandContext) {
     const localReplica = (group: number): LocalReplica | undefined => {
@@ -39,7 +36,6 @@ class RedisExecutor implements CommandExecutor {
     this.replica = new CommandReplica(owner, { ...context, localReplica });
     this.#context = context;
     this.#rounds = new RoundProposer(this.replica, context, owner.proposer);
-    this.#hashRouted = new HashRoutedWrites(this.replica);
   }
 
   get hasCommands(): boolean {
@@ -68,10 +64,6 @@ class RedisExecutor implements CommandExecutor {
 
   reject(code: Code, message: string): void {
     this.#rounds.reject(code, message);
-  }
-
-  routeByHash(write: QueuedWrite, isMigrating: boolean): QueuedWrite | undefined {
-    return this.#hashRouted.route(write, isMigrating);
   }
 
   queries(clusterTimeMs: number, origin: Origin, run: LongRun | 'stale' | undefined): Queries {

@@ -14,7 +14,7 @@ function observed(groups = '') {
   const seen: string[] = [];
   const keyObserver = {
     groups: KeyGroups.parse(groups),
-    usedTogether: (_, keys) => seen.push([...new Set(keys.map(({ tag }) => tag))].join(' ')),
+    usedTogether: (keys) => seen.push([...new Set(keys.map(({ tag }) => tag))].join(' ')),
     needsOneShard: (failure) => seen.push(failure),
   };
   server.environment = { scripts, keyObserver };

@@ -353,7 +353,6 @@ export class NodeServices {
       raftAddress: this.addresses.raftAddress,
       redisAddress: this.redis?.address,
       redisCluster: this.redis?.cluster?.status(),
-      olderSdkStreams: this.grpc.olderSdkStreams(),
       formatVersionMax,
       releaseFormatVersion: formatVersionMax < FORMAT_VERSION ? FORMAT_VERSION : undefined,
       waitingFor:

@@ -32,7 +32,6 @@ export function statusResponse({ node, limits, version }: StatusParts): StatusRe
     redisAddress: node.redisAddress ?? '',
     redisClusterAddress: node.redisCluster?.address,
     redisClusterScanning: node.redisCluster?.isScanning,
-    olderSdkStreams: node.olderSdkStreams || undefined,
     version,
     formatVersionMax: node.formatVersionMax,
     releaseFormatVersion: node.releaseFormatVersion,

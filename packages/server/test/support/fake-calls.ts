@@ -142,7 +142,6 @@ export class FakeCalls implements Calls {
   readRejection: Pick<ReadResponse, 'code' | 'message'> | undefined;
   /** Respond synchronously, as the host does for rejections and stale reads. */
   respondsSynchronously = false;
-  oldClients = 0;
   readonly leaderListeners: Set<(leader: GroupLeader) => void> = new Set();
   readonly topologyListeners: Set<() => void> = new Set();
   readonly servingListeners: Set<(serving: boolean) => void> = new Set();
@@ -173,11 +172,6 @@ export class FakeCalls implements Calls {
   }
   confirmLeadership(_group: number, _timeoutMs: number, done: (leads: boolean) => void): void {
     done(false);
-  }
-  keepAllGroups(): void {}
-
-  oldClientConnected(): void {
-    this.oldClients += 1;
   }
 
   groupsWith(): readonly number[] {

@@ -1,5 +1,6 @@
 /** Valid messages for every client RPC, used as the fuzzer's seed corpus. */
 import { Buffer } from 'node:buffer';
+import { CLIENT_FLAGS } from '@cashe/codec';
 import {
   AddMemberRequest,
   ChangeSettingsRequest,
@@ -113,7 +114,7 @@ function sessionMessages(clusterId: string): readonly SessionRequest[] {
   const batch = { group: 1, session, remainingMs: 500, traceparent };
   const reading = { ...batch, afterSequence: 0, consistency: 1 } as const;
   const kinds: Cases<SessionKind> = {
-    hello: { protocolVersions: [1], clusterId, clientName: 'fuzz' },
+    hello: { protocolVersions: [1], ...CLIENT_FLAGS, clusterId, clientName: 'fuzz' },
     open: { transmission: 1, group: 1, remainingMs: 500 },
     write: { ...batch, transmission: 2, sequence: 1, firstOutstanding: 1, ops: batches.writes },
     read: { ...reading, transmission: 3, ops: batches.reads },

@@ -1,4 +1,5 @@
 /** A raw Session stream, for sending requests that the SDK never would. */
+import { CLIENT_FLAGS } from '@cashe/codec';
 import {
   Code,
   codeToJSON,
@@ -37,7 +38,10 @@ export class SessionStream {
       this.#waiting.clear();
       onEnd(reason);
     });
-    this.#send({ $case: 'hello', value: { protocolVersions: [1], clusterId: '', clientName: '' } });
+    this.#send({
+      $case: 'hello',
+      value: { protocolVersions: [1], ...CLIENT_FLAGS, clusterId: '', clientName: '' },
+    });
   }
 
   get hasEnded(): boolean {

@@ -202,14 +202,6 @@ export const hostMutants: readonly Mutant[] = [
     put: '',
   },
   {
-    name: 'read-ignores-own-writes',
-    breaks: "a read does not wait for its session's earlier writes",
-    test: "wait for the session's earlier writes, or get RETRY",
-    find: "appliedSequence >= afterSequence || firstOutstanding > afterSequence ? 'ready'",
-    put: "appliedSequence >= 0 ? 'ready'",
-    isSimulated: false,
-  },
-  {
     name: 'stale-age-too-young',
     breaks: 'a lagging follower reports its state as fresh',
     test: 'is not reset by heartbeats while entries are still missing',

@@ -1,14 +1,5 @@
 /** Compares the settings that decide which keys a cluster keeps with those of a backup. */
-import {
-  CodecError,
-  decodeKeyUse,
-  groupsToApply,
-  groupText,
-  joinKeyGroups,
-  KeyGroups,
-  settingRules,
-  settingValue,
-} from '@cashe/codec';
+import { CodecError, joinKeyGroups, KeyGroups, settingRules, settingValue } from '@cashe/codec';
 import { type CacheSettings, SlotHash } from '@cashe/proto';
 import { CommandError } from '../../program/exit-codes.js';
 
@@ -40,7 +31,7 @@ type SetKeyGroups = (text: string) => Promise<unknown>;
 
 /**
  * Adds the backup's key groups before their keys, which would otherwise have to move. The
- * learned ones count too, since a rare script may not run again before a split. Returns notes.
+ * learned ones count too, since their scripts may not run again before a split. Returns notes.
  */
 export async function addKeyGroups(
   saved: CacheSettings,
@@ -49,17 +40,10 @@ export async function addKeyGroups(
 ): Promise<string[]> {
   try {
     const [before, now] = [keyGroupsOf(saved), keyGroupsOf(current)];
-    const notes = decodeKeyUse(saved.keyUse ?? '')
-      .withheld.patterns.filter((one) => !before.keepsTogether(one) && !now.keepsTogether(one))
-      .map(
-        (one) =>
-          `warning: the key group ${groupText(one)} was not added, ` +
-          'because an SDK before 0.5.0 has written its keys',
-      );
-    if (before.patterns.every((patterns) => now.keepsTogether(patterns))) return notes;
+    if (before.patterns.every((patterns) => now.keepsTogether(patterns))) return [];
     // The present groups come first and unchanged, so that they keep their slots.
     await set([current.keyGroups, before.text].filter(Boolean).join(', '));
-    return [...notes, `added the key groups of the backup to cluster.key_groups: ${before.text}`];
+    return [`added the key groups of the backup to cluster.key_groups: ${before.text}`];
   } catch (error) {
     if (!(error instanceof CodecError || error instanceof CommandError)) throw error;
     return [`warning: the key groups of the backup were not added: ${error.message}`];
@@ -73,5 +57,5 @@ function keyGroupsOf({
 }: CacheSettings): KeyGroups {
   // `keyUse` is empty after the first split, and from then on only the operator adds groups.
   const suggested = KeyGroups.parse(keyUse && suggestedKeyGroups);
-  return joinKeyGroups(KeyGroups.parse(keyGroups), groupsToApply(decodeKeyUse(keyUse), suggested));
+  return joinKeyGroups(KeyGroups.parse(keyGroups), suggested);
 }

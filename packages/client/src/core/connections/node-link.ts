@@ -1,5 +1,6 @@
 import {
   BATCH_BYTES_TARGET,
+  CLIENT_FLAGS,
   Code,
   Consistency,
   type ServerHello,
@@ -174,10 +175,7 @@ export class NodeLink {
       protocolVersions: [PROTOCOL_VERSION],
       clusterId: this.#context.clusterId(),
       clientName: options.clientName,
-      acceptsLargeMessages: true,
-      knowsKeyGroups: true,
-      runsAcrossShards: true,
-      knowsRedisHash: true,
+      ...CLIENT_FLAGS,
     });
   }
 

@@ -4,7 +4,7 @@
  */
 import type { Bytes } from '../commands/binary.js';
 import type { KeyGroups } from './key-groups.js';
-import { covers, escapedKey, type KeyPattern, withoutCovered } from './key-patterns.js';
+import { covers, type KeyPattern, withoutCovered } from './key-patterns.js';
 
 /** The hashed part of a key, and its database. */
 export interface UsedKey {
@@ -26,7 +26,6 @@ const UUID = /[\da-f]{8}(?:-[\da-f]{4}){3}-[\da-f]{12}/;
 const ID_SEGMENT = /(?<![a-z\d])(?:(?=[a-z]*\d)(?:[a-z\d]{12,}|[a-f\d]{6,})|\d+)(?![a-z\d])/;
 const ID = new RegExp(`${UUID.source}|${ID_SEGMENT.source}|\\d+$`, 'i');
 const TEXT_BYTES_MAX = 128;
-const EXAMPLE_BYTES_MAX = 48;
 /** A shorter part would match unrelated keys. */
 const PART_BYTES_MIN = 3;
 /** This many patterns with one prefix or ending are taken for instances of one family. */
@@ -100,13 +99,4 @@ function crowded(patterns: readonly KeyPattern[], kind: 'prefix' | 'part'): KeyP
 /** The group for keys that no pattern describes. */
 export function databasesOf(keys: readonly UsedKey[]): string {
   return [...new Set(keys.map(({ database }) => `db=${database}`))].join(' ');
-}
-
-/** A key in a form that every client may read. Its ids, which may be secrets, are hidden. */
-export function maskedKey(key: Bytes): string {
-  return key
-    .slice(0, EXAMPLE_BYTES_MAX)
-    .split(/\w*\d\w*|\w{20,}/)
-    .map(escapedKey)
-    .join('*');
 }

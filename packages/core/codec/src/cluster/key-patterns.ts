@@ -35,7 +35,7 @@ export function parsePattern(word: string): KeyPattern {
   return { kind: before === '*' ? 'part' : after === '*' ? 'prefix' : 'name', text };
 }
 
-export function escapedKey(key: Bytes): string {
+function escapedKey(key: Bytes): string {
   return key.replace(/[^!-~]|[*%=',"\\]|^n(?=one$)/g, (byte) => {
     return `%${byte.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`;
   });

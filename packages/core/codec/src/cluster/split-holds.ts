@@ -10,9 +10,8 @@ import type { Settings } from './settings.js';
 export const AUTO_SPLIT_FORMAT: number = settingRules.autoSplit.format ?? 1;
 
 export const SplitHold = {
-  /** An old client has connected that sends every key to group 0 and would break after a split. */
+  /** No node sets these two bits any more, but a stored one still holds splits. */
   OLD_CLIENT: 1,
-  /** The cluster was bootstrapped by a release whose SDK cannot follow a split. */
   OLD_CLUSTER: 2,
   /** A member serves the Redis port, whose clients expect transactions across any keys. */
   REDIS_PORT: 4,

@@ -4,12 +4,12 @@ import {
   binaryOfText,
   bytesOfBinary,
   CodecError,
+  commonPatterns,
   decodeKeyUse,
   encodeKeyUse,
   familyOf,
-  groupsToApply,
   groupText,
-  isOverflowing,
+  joinKeyGroups,
   joinKeyUse,
   KeyGroups,
   noKeyGroups,
@@ -25,12 +25,11 @@ const familyFor = (tags: string[], known = noKeyGroups) =>
     known,
   );
 const learn = (calls: string[][]) =>
-  calls.reduce((use, tags) => {
-    return joinKeyUse(use, {
-      ...noKeyUse,
-      groups: new KeyGroups([familyFor(tags, use.groups) ?? []]),
-    });
-  }, noKeyUse);
+  calls.reduce((known, tags) => {
+    const both = joinKeyGroups(known, new KeyGroups([familyFor(tags, known) ?? []]));
+    const common = commonPatterns(both.patterns.flat()).map((pattern) => [pattern]);
+    return joinKeyGroups(both, new KeyGroups(common));
+  }, noKeyGroups);
 
 describe('key groups', () => {
   const groups = KeyGroups.parse('a:* b, *:b*, %C3%A9*, db=3');
@@ -114,8 +113,8 @@ describe('learning', () => {
 
   it('takes many names under one prefix for a family', () => {
     const calls = [...'abcdefgh'].map((name) => [`app:user:${name}:in`, `app:user:${name}:out`]);
-    expect(learn(calls.slice(0, 2)).groups.text).toBe('app:user:a:*, app:user:b:*');
-    expect(learn(calls).groups.text).toBe('app:user:*');
+    expect(learn(calls.slice(0, 2)).text).toBe('app:user:a:*, app:user:b:*');
+    expect(learn(calls).text).toBe('app:user:*');
   });
 
   it.each([
@@ -126,16 +125,10 @@ describe('learning', () => {
     ['user#$ users', 'users user#*'],
   ])('takes %s with many names for %s', (keys, expected) => {
     const calls = [...'abcdefgh'].map((name) => keys.replaceAll('$', name).split(' '));
-    expect(learn(calls).groups.text).toBe(expected);
+    expect(learn(calls).text).toBe(expected);
   });
 
-  it('keeps several failures of one kind, and room for other kinds', () => {
-    const failures = [...'aabcdefghijklmnopq'].map((key) => `eval: ${key}`);
-    const use = joinKeyUse(noKeyUse, { ...noKeyUse, failures: [...failures, 'swapdb: no'] });
-    expect(use.failures).toEqual([...failures.slice(1, 9), 'swapdb: no']);
-  });
-
-  it('keeps together the keys of every call, and learns nothing from a repeated report', () => {
+  it('keeps together the keys of every call', () => {
     const calls = fc.array(
       fc.array(
         textOf(...'ab:1\xff*').map((rest) => `k${rest}`),
@@ -144,37 +137,20 @@ describe('learning', () => {
     );
     void fc.assert(
       fc.property(calls, (all) => {
-        const use = decodeKeyUse(encodeKeyUse(learn(all)));
+        const groups = learn(all);
         for (const tags of all)
-          expect(new Set(tags.map((tag) => use.groups.slotOf(tag, 0))).size).toBe(1);
-        expect(joinKeyUse(use, learn(all.slice(0, 2)))).toBe(use);
-        expect(joinKeyUse(use, use)).toBe(use);
+          expect(new Set(tags.map((tag) => groups.slotOf(tag, 0))).size).toBe(1);
       }),
     );
   });
 
-  it('keeps withholding a group that grows', () => {
-    const report = (groups: string, withheld = '') => {
-      return { ...noKeyUse, groups: KeyGroups.parse(groups), withheld: KeyGroups.parse(withheld) };
-    };
-    const reports = [report('a:b:*, job:*'), report('', 'a:b:*'), report('a:* todo')];
-    const use = decodeKeyUse(encodeKeyUse(reports.reduce(joinKeyUse)));
-    expect([groupsToApply(use).text, use.withheld.text]).toEqual(['job:*', 'a:* todo']);
-    expect(reports.reduce(joinKeyUse, use)).toBe(use);
-  });
-
-  it('stops at its limits and says so', () => {
-    const name = (at: number) => `${at}`.replace(/\d/g, (digit) => 'ghijklmnop'[Number(digit)]!);
-    const calls = Array.from({ length: 10 }, (_, call) =>
-      Array.from({ length: 40 }, (_, at) => name(40 * call + at)),
-    );
-    const failures = Array.from({ length: 50 }, (_, at) => `kind ${at}: ${'x'.repeat(500)}`);
-    const use = decodeKeyUse(encodeKeyUse(joinKeyUse(learn(calls), { ...noKeyUse, failures })));
-    expect([use.groups.groups.length, use.failures.length, isOverflowing(use)]).toEqual([
-      6,
-      16,
-      true,
-    ]);
+  it('reads a stored record with key groups, and keeps only the commands that still fail', () => {
+    const failure = 'flushdb in a script or transaction: it covers all shards';
+    const others = ['an SDK before 0.6.0 has connected', 'sunion on keys without a pattern: * *'];
+    const use = decodeKeyUse(JSON.stringify([7, 'a:*, job:*', 'a:*', failure, ...others]));
+    expect(use).toEqual({ sinceMs: 7, failures: [failure] });
+    expect(encodeKeyUse(use)).toBe(JSON.stringify([7, '', '', failure]));
+    expect(joinKeyUse(use, { ...noKeyUse, failures: [failure, ...others] })).toBe(use);
   });
 
   it.each(['{', '7', '[0]', '[0,"*",""]', '[0,"","*"]', '[0,"","","\\u001b"]'])(

@@ -192,14 +192,6 @@ export class AccessGuard {
     return !isOpenPolicy(policy) && !this.#tokens.principals.has(origin.principal);
   }
 
-  /** Whether the caller may read or write at least one key. */
-  mayUseKeys({ principal }: Origin): boolean {
-    const permissions = this.#dataPermissionsOf(principal);
-    return (
-      permissions === undefined || permissions.allowsSome('read') || permissions.allowsSome('write')
-    );
-  }
-
   /** Whether the caller may see the name of any key. An admin can, by taking a backup. */
   maySeeAllKeys({ principal }: Origin): boolean {
     const permissions = this.#permissionsOf(principal);

@@ -62,7 +62,6 @@ interface AdminParts extends AdmissionParts, AutoRemoveParts {
   readonly otherMemoryBudgets: () => readonly Room[];
   /** The replication factor at bootstrap. */
   readonly initialFactor: number;
-  readonly supportsAutoSplit: boolean;
   readonly wasBootstrappedOpen: boolean;
   readonly splitAfterMs: number;
   readonly memory: NodeMemory;

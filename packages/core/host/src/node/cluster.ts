@@ -9,7 +9,6 @@ import {
   isOpenPolicy,
   packSlots,
   type Settings,
-  SLOTS_FORMAT,
   type StepProgress,
 } from '@cashe/codec';
 import type { SoftState } from '@cashe/raft';
@@ -169,9 +168,6 @@ export class Cluster {
         ownMemoryBudget: { nodeId: identity.nodeId, roomBytes: ports.roomBytes ?? 0 },
         otherMemoryBudgets: () => this.#peers.memoryBudgets(),
         initialFactor: identity.genesis(0).settings.replicationFactor,
-        supportsAutoSplit: identity.genesis(0).nodes.every((one) => {
-          return one.formatVersionMax >= SLOTS_FORMAT;
-        }),
         wasBootstrappedOpen: isOpenPolicy(identity.genesis(0).access),
         get groupCount(): number {
           return metaOf(host).store.groups().count;
@@ -254,7 +250,6 @@ export class Cluster {
       groupsWith: (slot) =>
         groupsWith(this.#meta().store.groups(), this.#groupHeartbeats.groupCount, slot),
       holdSplits: (holds) => this.#holds.observe(holds),
-      keepAllGroups: () => this.#keyLearner.keepAllGroups(),
       topology: () => this.topology(),
       leaders: () => this.leaders(),
       leaderOf: (group) => this.#leaders.remoteLeaderOf(group),

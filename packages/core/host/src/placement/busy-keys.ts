@@ -51,12 +51,8 @@ export class BusyKeys {
     this.#report = report;
   }
 
-  get wantsSample(): boolean {
-    return this.#samplesLeft >= 1;
-  }
-
   sample(keys: readonly UsedKey[]): void {
-    if (!this.wantsSample || areTogether(keys, this.groups)) return;
+    if (this.#samplesLeft < 1 || areTogether(keys, this.groups)) return;
     this.#samplesLeft -= 1;
     const patterns = familyOf(keys, this.#known);
     if (patterns === undefined || patterns.length > FAMILY_PATTERNS_MAX) return;
@@ -95,7 +91,7 @@ export class BusyKeys {
   }
 }
 
-export function areTogether(keys: readonly UsedKey[], groups: KeyGroups): boolean {
+function areTogether(keys: readonly UsedKey[], groups: KeyGroups): boolean {
   const groupOf = ({ tag, database }: UsedKey): unknown => groups.ruleOf(tag, database)?.group;
   const first = groupOf(keys[0]!);
   return first !== undefined && keys.every((key) => groupOf(key) === first);

@@ -9,35 +9,27 @@
  * shards.
  */
 import {
-  type Bytes,
   Code,
   decodeKeyUse,
   encodeKeyUse,
-  isOverflowing,
-  joinKeyGroups,
   joinKeyUse,
   type KeyGroups,
   type KeyPattern,
   type KeyUse,
-  noKeyGroups,
   noKeyUse,
-  OLDER_SDK,
   type Settings,
   type UsedKey,
 } from '@cashe/codec';
 import { hasOneShard } from '@cashe/store';
-import { alwaysFails, needsAllGroups, useOf, withholding } from '../compat/all-groups.js';
 import type { AdminCall, Clock } from '../ports.js';
 import type { KeyUseObserver } from '../replica/executor-ports.js';
 import type { Replica } from '../replica/replica.js';
-import { areTogether, BusyKeys } from './busy-keys.js';
+import { BusyKeys } from './busy-keys.js';
 
 type Meta = Pick<Replica, 'store' | 'isSettled' | 'proposeControl'>;
 
 /** The least time between two reports of a node. */
 const REPORT_MS = 250;
-/** Calls of one command that teach nothing are examined only this often per tick. */
-const FRUITLESS_PER_TICK_MAX = 8;
 
 /** Runs on every node, because followers evaluate scripts that only read. */
 export class KeyLearner implements KeyUseObserver {
@@ -51,11 +43,6 @@ export class KeyLearner implements KeyUseObserver {
   #recorded: KeyUse = noKeyUse;
   /** Includes `#recorded`, and is the same object if this node has learned nothing more. */
   #known: KeyUse = noKeyUse;
-  /** The configured groups and those of `#known`. */
-  #allGroups: KeyGroups = noKeyGroups;
-  #hasOlderSdk = false;
-  #needsAllGroups = false;
-  readonly #fruitless = new Map<string, number>();
   #nextReportMs = Number.NEGATIVE_INFINITY;
 
   constructor(meta: () => Meta, clock: Clock, send: (call: AdminCall) => void) {
@@ -66,39 +53,15 @@ export class KeyLearner implements KeyUseObserver {
   }
 
   get groups(): KeyGroups {
-    return this.#busy.wantsSample && !this.#needsAllGroups ? this.#busy.groups : this.#allGroups;
+    return this.#busy.groups;
   }
 
-  get hasLearnedGroups(): boolean {
-    return !this.#known.groups.isEmpty;
-  }
-
-  usedTogether(command: string, keys: readonly UsedKey[]): void {
-    this.#busy.sample(keys);
-    const before = this.#known;
-    const fruitless = this.#fruitless.get(command) ?? 0;
-    if (isOverflowing(before) || fruitless >= FRUITLESS_PER_TICK_MAX) return;
-    if (areTogether(keys, this.#allGroups)) return;
-    // An older SDK may have sent this command through a node whose report is still on its way.
-    this.#learn(useOf(command, keys, this.#allGroups));
-    if (this.#known === before) this.#fruitless.set(command, fruitless + 1);
-  }
-
-  spannedShards(keys: readonly UsedKey[]): void {
+  usedTogether(keys: readonly UsedKey[]): void {
     this.#busy.sample(keys);
   }
 
   needsOneShard(failure: string): void {
-    this.#learn({ ...noKeyUse, failures: [failure] });
-  }
-
-  keepAllGroups(): void {
-    this.#hasOlderSdk = true;
-    this.needsOneShard(OLDER_SDK);
-  }
-
-  withholdGroupOf(key: Bytes, database: number): void {
-    this.#learn(withholding(this.#known, key, database));
+    this.#known = joinKeyUse(this.#known, { sinceMs: 0, failures: [failure] });
   }
 
   tick(): void {
@@ -107,37 +70,15 @@ export class KeyLearner implements KeyUseObserver {
     this.#busy.tick(nowMs, store.slots.keys.groups);
     const patterns = this.#unreported.shift();
     if (patterns !== undefined) this.#send({ kind: 'reportBusyKeys', patterns });
-    if (this.#fruitless.size > 0) this.#fruitless.clear();
     if (store.settings() !== this.#settings) {
       this.#settings = store.settings();
       this.#recorded = decodeKeyUse(this.#settings.keyUse);
       const own = hasOneShard(store.groups()) ? { ...this.#known, sinceMs: 0 } : noKeyUse;
-      this.#adopt(joinKeyUse(this.#recorded, own));
-      if (this.#hasOlderSdk) this.keepAllGroups();
+      this.#known = joinKeyUse(this.#recorded, own);
     }
-    this.#needsAllGroups = needsAllGroups(store, this.#known);
     if (this.#known === this.#recorded || nowMs < this.#nextReportMs) return;
-    const failures = this.#known.failures.filter(alwaysFails);
-    const keyUse = this.#needsAllGroups
-      ? this.#known
-      : joinKeyUse(this.#recorded, { ...noKeyUse, failures });
-    if (keyUse === this.#recorded) return;
     this.#nextReportMs = nowMs + REPORT_MS;
-    if (!hasOneShard(store.groups())) return;
-    this.#send({ kind: 'reportKeyUse', keyUse });
-  }
-
-  #learn(added: KeyUse): void {
-    const known = joinKeyUse(this.#known, added);
-    if (known === this.#known) return;
-    // The report of an older SDK must not delay its first group, because a split may be imminent.
-    if (!this.hasLearnedGroups) this.#nextReportMs = Number.NEGATIVE_INFINITY;
-    this.#adopt(known);
-  }
-
-  #adopt(known: KeyUse): void {
-    this.#known = known;
-    this.#allGroups = joinKeyGroups(this.#meta().store.slots.keys.groups, known.groups);
+    if (hasOneShard(store.groups())) this.#send({ kind: 'reportKeyUse', keyUse: this.#known });
   }
 }
 

@@ -1,8 +1,8 @@
 /**
  * Records split holds in the meta group's log. A hold is a reason to block automatic splits, such
- * as a client that is too old for them. The node that observes one keeps reporting it to the leader
- * until it has applied the entry itself, so a lost message or a leader change does not lose the
- * hold.
+ * as a transaction on keys of several slots. The node that observes one keeps reporting it to the
+ * leader until it has applied the entry itself, so a lost message or a leader change does not lose
+ * the hold.
  */
 import { allowsAutoSplit, Code, describeSplitHolds, settingRules } from '@cashe/codec';
 import { hasOneShard } from '@cashe/store';

@@ -4,7 +4,6 @@ import {
   databaseOfStored,
   decodeKeyUse,
   describeSplitHolds,
-  groupsToApply,
   groupText,
   hashTag,
   joinKeyGroups,
@@ -14,7 +13,6 @@ import {
   SplitHold,
 } from '@cashe/codec';
 import { hasOneShard, type StateMachine, shardsOf, splitRanges } from '@cashe/store';
-import { findingsOf } from '../compat/all-groups.js';
 import { rejection } from '../control/rejection.js';
 import type { NodeMemory } from '../node-memory.js';
 import type { AdminResponse, SplitPlan, SplitRequest } from '../ports.js';
@@ -32,14 +30,13 @@ export function keyGroupsFor(
 ): KeyGroups {
   const { groups } = meta.slots.keys;
   if (ignoreLearned === true || !hasOneShard(meta.groups())) return groups;
-  const use = decodeKeyUse(meta.settings().keyUse);
   const suggested = KeyGroups.parse(meta.settings().suggestedKeyGroups);
-  const all = joinKeyGroups(groups, groupsToApply(use, suggested));
+  const all = joinKeyGroups(groups, suggested);
   if (suggested.isEmpty || shard === undefined) return all;
   // A group may have grown since it was suggested.
   const fitting = fittingGroups(meta, [shard], all);
   const kept = suggested.patterns.filter((patterns) => fitting.keepsTogether(patterns));
-  return joinKeyGroups(groups, groupsToApply(use, new KeyGroups(kept)));
+  return joinKeyGroups(groups, new KeyGroups(kept));
 }
 
 /** Returns the error if the split would stall at a slot that is too large to copy. */
@@ -100,15 +97,13 @@ export function planSplit(
   const sizes = { shards, keyGroups: [...byGroup.values()] };
   const use = decodeKeyUse(meta.settings().keyUse);
   const tooLarge = copyError(meta, shard, { ...request, into }, memory);
-  const { failures, warnings } = findingsOf(meta, use, rules);
   const plan = {
     group,
     ...sizes,
     observedMs: use.sinceMs === 0 ? 0 : Math.max(1, Math.floor(wallMs - use.sinceMs)),
-    failures,
+    failures: [...use.failures],
     warnings: [
       ...(tooLarge === undefined ? [] : [`the split cannot start: ${tooLarge}`]),
-      ...warnings,
       ...skewWarnings(sizes),
       ...holdWarnings(meta),
     ],

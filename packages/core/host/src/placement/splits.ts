@@ -9,7 +9,6 @@ import {
   quantity,
   SLOT_COUNT,
   type SlotMap,
-  SplitHold,
   type TargetShard,
 } from '@cashe/codec';
 import {
@@ -22,7 +21,6 @@ import {
   type Split,
   shardsOf,
 } from '@cashe/store';
-import { withheldWarnings } from '../compat/all-groups.js';
 import { rejection } from '../control/rejection.js';
 import { runControl } from '../control/run-control.js';
 import type { NodeMemory } from '../node-memory.js';
@@ -42,11 +40,6 @@ interface SplitCall extends SplitRequest {
 interface SplitParts {
   readonly clock: Clock;
   readonly log: Logger;
-  /**
-   * False if an older release bootstrapped the cluster, since its clients may not handle slot
-   * moves.
-   */
-  readonly supportsAutoSplit: boolean;
   readonly wasBootstrappedOpen: boolean;
   readonly splitAfterMs: number;
   readonly memory: NodeMemory;
@@ -125,9 +118,6 @@ export class Splits {
 
   /** Starts or ends a split if one is due. `isMoving` is true while replica moves are pending. */
   step(isMoving: boolean): void {
-    if (!this.#parts.supportsAutoSplit && this.#wantedGroup() !== undefined) {
-      this.hold(SplitHold.OLD_CLUSTER);
-    }
     this.#holds.step();
     const { split } = this.#meta.store.groups();
     const isComing = (split?.group ?? this.#comingGroup()) === 0 && split?.cancelId === undefined;
@@ -180,14 +170,11 @@ export class Splits {
     return this.#lacksRoom ? undefined : this.#nextGroup();
   }
 
+  /** The group that is split next, unless automatic splits are held. */
   #nextGroup(): number | undefined {
-    return this.#holds.allowsAutoSplit ? this.#wantedGroup() : undefined;
-  }
-
-  /** The group that would be split next if automatic splits were not blocked. */
-  #wantedGroup(): number | undefined {
     const { isSettled, store } = this.#meta;
     if (!isSettled || this.#parts.splitAfterMs === Infinity) return undefined;
+    if (!this.#holds.allowsAutoSplit) return undefined;
     const { replicationFactor } = store.settings();
     const nodes = this.#shardHosts().length;
     if (nodes <= Math.max(replicationFactor, store.groups().choice?.nodesMax ?? 0))
@@ -255,13 +242,10 @@ export class Splits {
       return;
     }
     const control = this.#controlFor({ ...call, group }, nodeUids);
-    const withheld = withheldWarnings(store);
     runControl(this.#meta, control, deadlineMs, done, () => {
       const { split } = store.groups();
       const begun = (split?.parts ?? []).map((part) => part.group);
       this.#parts.log.info('a group is being split', { group, into: begun });
-      for (const reason of withheld)
-        this.#parts.log.warn('a key group was not applied', { reason });
       done({ kind: 'admin', result: 'splitting', groups: begun });
     });
   }

@@ -3,7 +3,7 @@
  *
  * 1. for a ReadIndex request that started after it arrived,
  * 2. for the state machine to apply the read index,
- * 3. for conditions of its own, such as its session's earlier writes,
+ * 3. for conditions of its own, such as the ordered key index that a scan needs,
  * 4. for the log to record the expiry of any of its keys whose TTL has passed, and the decision
  *    on a prepared transaction that changes one.
  *
@@ -27,7 +27,7 @@ import type { LongRead } from './long-read.js';
 import type { QueryExecutor } from './queries.js';
 import type { Attempt } from './read-attempt.js';
 
-type Store = StoreView<'isDue' | 'order' | 'prefetch' | 'read' | 'session'>;
+type Store = StoreView<'isDue' | 'order' | 'prefetch' | 'read'>;
 
 /** What the reads of one loop iteration may still do. */
 interface ReadBudget {
@@ -56,8 +56,6 @@ export interface ReadView {
   looked(found: boolean): void;
   /** Queues a read of the client for a long run. */
   longRead(origin: Origin): LongRead;
-  /** Whether this leader is about to apply that write batch. */
-  hasWrite(session: number, sequence: number): boolean;
 }
 
 export interface PendingRead {

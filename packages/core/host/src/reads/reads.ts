@@ -14,7 +14,6 @@ import {
   SCANS_PER_BATCH_MAX,
 } from '@cashe/codec';
 import { type CacheReads, isConfirmation } from '../caching/cache-reads.js';
-import type { StoreView } from '../context/replica-context.js';
 import type { LongRun } from '../pauses/long-runs.js';
 import type { LongRead } from './long-read.js';
 import { type Queries, STEPS_PER_OP } from './queries.js';
@@ -41,9 +40,6 @@ export class BatchRead implements PendingRead {
   readonly opCount: number;
   readonly #read: QueuedRead;
   readonly #scans: number;
-  /** When the wait for the session's writes began; 0 until it did. */
-  #sinceMs = 0;
-  #waits = 1;
   /** When its scans stop waiting for the ordered key index; 0 until they began to. */
   #indexedByMs = 0;
   #long: LongRead | undefined;
@@ -65,12 +61,6 @@ export class BatchRead implements PendingRead {
   serve(view: ReadView): Attempt {
     const read = this.#read;
     const { budget, caching, clusterTimeMs, store } = view;
-    const session = sessionState(read, store);
-    if (session === 'behind') return this.#awaitSession(view);
-    if (session === 'unknown') {
-      this.fail(Code.SESSION_UNKNOWN, 'no such session: closed, or evicted while idle');
-      return 'served';
-    }
     if (this.#scans > 0) {
       this.#mayList ??= caching.loads.beginClears(view.access.permitted(read.origin, read.ops));
       if (!this.#mayList()) return 'waiting';
@@ -109,21 +99,8 @@ export class BatchRead implements PendingRead {
     this.#long?.cancel();
     this.#read.done(rejectedRead(this.#read.batch, code, message));
   }
-
-  /** Fails with RETRY after `readWaitMs`, or much later if this leader has the awaited write. */
-  #awaitSession({ config, hasWrite, nowMs }: ReadView): Attempt {
-    this.#sinceMs ||= nowMs;
-    if (nowMs - this.#sinceMs < this.#waits * config.readWaitMs) return 'waiting';
-    // A retry would only add to the load of a leader whose commits are already slow.
-    const { afterSequence, session } = this.#read.batch;
-    if (++this.#waits <= SESSION_WAITS_MAX && hasWrite(session, afterSequence)) return 'waiting';
-    this.fail(Code.RETRY, 'earlier writes of the session have not arrived');
-    return 'served';
-  }
 }
 
-/** The reads of a stalled shard must not fill the stream that they share with other shards. */
-const SESSION_WAITS_MAX = 10;
 /** After this long, a scan of a shard whose index is incomplete gets an empty page and a cursor. */
 const INDEX_WAIT_MS = 250;
 /** The cost of one scan, in single-key reads of about 0.5 µs each. */
@@ -131,22 +108,6 @@ const OPS_PER_SCAN = 4096;
 const SYNCS_PER_BATCH_MAX = 16;
 const RESPONSE_FULL = 'the response size limit was reached: retry this op';
 const EMPTY: Uint8Array = new Uint8Array(0);
-
-/**
- * Whether the session's writes that precede this read are applied. If the session is unknown, that
- * cannot be decided: the client may still resend those writes in a new session.
- */
-function sessionState(
-  { batch }: QueuedRead,
-  store: StoreView<'session'>,
-): 'ready' | 'behind' | 'unknown' {
-  const { afterSequence, session } = batch;
-  if (afterSequence === 0) return 'ready';
-  const position = store.session(session);
-  if (position === undefined) return 'unknown';
-  const { appliedSequence, firstOutstanding } = position;
-  return appliedSequence >= afterSequence || firstOutstanding > afterSequence ? 'ready' : 'behind';
-}
 
 /** The number of scans in the batch that will be executed. */
 function scansIn({ ops }: QueuedRead): number {

@@ -7,7 +7,6 @@
 import type { Code, KeySpan, Reply, SpanId } from '@cashe/codec';
 import type { QueryExecutor } from '../reads/queries.js';
 import type { QueuedRead } from '../reads/reads.js';
-import type { QueuedWrite } from '../writes/writes.js';
 
 export interface CommandExecutor extends QueryExecutor {
   // ---- writes, on the leader ----
@@ -24,11 +23,6 @@ export interface CommandExecutor extends QueryExecutor {
   propose(busySinceMs: number): void;
   /** Rejects the batches that are evaluated, but have no entry yet. */
   reject(code: Code, message: string): void;
-  /**
-   * Redirects the ops of an SDK before 0.5.0, which ignores key groups. Returns undefined if the
-   * client must retry.
-   */
-  routeByHash(write: QueuedWrite, isMigrating: boolean): QueuedWrite | undefined;
 
   // ---- reads, in addition to `QueryExecutor` ----
 
@@ -74,7 +68,6 @@ export const noExecutor: CommandExecutor = {
   holdsLog: false,
   manyKeysAtMs: Number.NEGATIVE_INFINITY,
   propose: unreachable,
-  routeByHash: (write) => write,
   queries: unreachable,
   needsLeader: unreachable,
   wait: unreachable,

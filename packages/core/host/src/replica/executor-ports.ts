@@ -1,5 +1,5 @@
 /** What a `CommandExecutor` may use of its replica and its node. */
-import type { Bytes, DerivedLimits, KeyGroups, Reply, UsedKey } from '@cashe/codec';
+import type { DerivedLimits, KeyGroups, Reply, UsedKey } from '@cashe/codec';
 import type { StateMachine } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import type { ReplicaCaching } from '../caching/replica-caching.js';
@@ -48,13 +48,8 @@ export interface ExecutorCallbacks {
 export interface KeyUseObserver {
   /** Commands within one of these groups need not be reported. */
   readonly groups: KeyGroups;
-  readonly hasLearnedGroups: boolean;
   /** A command has used keys that `groups` do not keep together. */
-  usedTogether(command: string, keys: readonly UsedKey[]): void;
+  usedTogether(keys: readonly UsedKey[]): void;
   /** No group can help a command. `failure` is printable ASCII, in the form `kind: example`. */
   needsOneShard(failure: string): void;
-  /** A command on these keys has run across shards. */
-  spannedShards(keys: readonly UsedKey[]): void;
-  /** Keeps a split from applying the learned group that has this key, if there is one. */
-  withholdGroupOf(key: Bytes, database: number): void;
 }

@@ -44,7 +44,7 @@ const STALE_STEPS_PER_TICK = 100_000;
 interface ReadsOwner
   extends ReplicaView<
     'commitEntry' | 'readIndex' | 'readIndexNow' | 'replicateNow',
-    'isDue' | 'nextExpiryMs' | 'order' | 'prefetch' | 'read' | 'session'
+    'isDue' | 'nextExpiryMs' | 'order' | 'prefetch' | 'read'
   > {
   readonly access: AccessGuard;
   readonly caching: Pick<ReplicaCaching, 'reads'>;
@@ -56,7 +56,6 @@ interface ReadsOwner
 interface ReadsPorts {
   /** Proposes an entry that advances the log's cluster time, unless one is in flight. */
   logTime(): void;
-  readonly hasWrite: ReadView['hasWrite'];
 }
 
 export class ReplicaReads {
@@ -313,7 +312,6 @@ export class ReplicaReads {
       budget: this.#queue.budget,
       looked: this.#looked,
       longRead: this.#longRead,
-      hasWrite: this.#ports.hasWrite,
     };
   }
 

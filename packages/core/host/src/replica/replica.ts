@@ -122,7 +122,6 @@ export class Replica implements ReplicaView {
     ]);
     this.reads = new ReplicaReads(this, context, {
       logTime: () => this.logTime(),
-      hasWrite: (session, sequence) => writes.has(session, sequence),
     });
     this.executor = options.newExecutor?.(this, context) ?? noExecutor;
   }

@@ -90,8 +90,6 @@ export interface NodeView {
   readonly redisAddress?: string | undefined;
   /** Undefined without `redis.cluster_listen`. */
   readonly redisCluster?: { readonly address: string; readonly isScanning: boolean } | undefined;
-  /** The Session streams of SDKs that do not know the hash of Redis. */
-  readonly olderSdkStreams?: number;
   readonly formatVersionMax: number;
   /** Set while `cluster.max_log_format` keeps `formatVersionMax` below this. */
   readonly releaseFormatVersion?: number | undefined;
@@ -227,13 +225,6 @@ export interface AdminCalls {
    * node belongs to a cluster.
    */
   holdSplits(holds: number): void;
-  /**
-   * Reports that a client too old to handle shard splits may have connected. This blocks automatic
-   * splits.
-   */
-  oldClientConnected(origin: Origin): void;
-  /** Reports an SDK before 0.6.0, whose commands fail if they span shards for lack of a group. */
-  keepAllGroups(origin: Origin): void;
   /** Announces a pause to all peers, and then runs `work`, which may block the event loop. */
   pause(request: PauseRequest, work: () => void): void;
 }

@@ -20,7 +20,6 @@ import {
   type ReadResponse,
   type SessionCallResponse,
   type SpanId,
-  SplitHold,
   type WriteBatch,
   type WriteResponse,
 } from '@cashe/codec';
@@ -143,13 +142,6 @@ export class NodeCalls implements Calls {
     if (!replica?.leads || !replica.barrier(deadlineMs, (code) => done(code === Code.OK))) {
       done(false);
     }
-  }
-  oldClientConnected(origin: Origin): void {
-    // A caller without any permission must not be able to block automatic splits.
-    if (this.#cluster?.guard.mayUseKeys(origin)) this.#cluster.holdSplits(SplitHold.OLD_CLIENT);
-  }
-  keepAllGroups(origin: Origin): void {
-    if (this.#cluster?.guard.mayUseKeys(origin)) this.#cluster.keepAllGroups();
   }
   holdSplits(holds: number): void {
     this.#cluster?.holdSplits(holds);
@@ -563,7 +555,6 @@ export class NodeCalls implements Calls {
   #submitContext(replica: Replica): SubmitContext {
     return {
       quotas: this.#quotasOf(replica),
-      isMigrating: this.#cluster?.replicas.get(0)?.store.groups().split !== undefined,
       groupCount: this.#cluster?.initialGroupCount ?? 1,
       nodeId: this.#cluster?.nodeId ?? '',
       nowMs: this.#ports.clock.nowMs(),
@@ -660,7 +651,6 @@ interface ClusterParts {
   groupsWith(slot: number | undefined): readonly number[];
   /** Blocks automatic splits. `holds` is a bit set of `SplitHold` reasons. */
   holdSplits(holds: number): void;
-  keepAllGroups(): void;
   topology(): TopologyView;
   leaders(): readonly GroupLeader[];
   /** Undefined if no other node is known to lead the group. */

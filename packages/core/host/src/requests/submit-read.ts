@@ -4,6 +4,7 @@ import {
   Consistency,
   isCommandWait,
   type Origin,
+  OUTDATED_CLIENT,
   type ReadBatch,
   type ReadResponse,
 } from '@cashe/codec';
@@ -24,11 +25,15 @@ export function submitRead(
   origin: Origin,
   respond: (response: ReadResponse) => void,
 ): boolean {
+  if (batch.afterSequence > 0) {
+    // Serving the read without the write that it names would break its client's order.
+    respond(rejectedRead(batch, Code.INVALID_ARGUMENT, OUTDATED_CLIENT));
+    return true;
+  }
   const isStale = batch.consistency === Consistency.STALE;
   const asFollower = !replica.leads && !isStale;
-  // The leader applies the session's earlier writes sooner.
-  if (asFollower && (batch.afterSequence > 0 || isLeaderCall(origin))) return false;
   if (isLeaderCall(origin)) {
+    if (asFollower) return false;
     serveLeaderCall(replica, batch, context.nowMs, respond);
     return true;
   }

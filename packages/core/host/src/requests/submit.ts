@@ -15,6 +15,7 @@ import {
   isCoordinated,
   type OpsKind,
   type Origin,
+  OUTDATED_CLIENT,
   opRule,
   type ReadBatch,
   slotOfKeyAt,
@@ -40,8 +41,6 @@ export interface SubmitContext {
   readonly groupCount: number;
   readonly nodeId: string;
   readonly nowMs: number;
-  /** Whether a split or merge is running. */
-  readonly isMigrating: boolean;
   readonly quotas: GroupQuotas;
   crc32(bytes: Uint8Array): number;
 }
@@ -53,6 +52,11 @@ export function submitWrite(
   origin: Origin,
   done: (response: WriteResponse) => void,
 ): void {
+  if (batch.ignoresKeyGroups) {
+    // A node of 0.13.0 has forwarded the batch of a client that this node would not serve.
+    done(rejectedWrite({ batch }, Code.INVALID_ARGUMENT, OUTDATED_CLIENT));
+    return;
+  }
   const decoded = decodeInGroup('write', replica, batch, context);
   if (decoded.kind === 'rejected') {
     done(rejectedWrite({ batch }, decoded.code, decoded.message));
@@ -61,9 +65,8 @@ export function submitWrite(
   const { ops, rejections, format, weight, isMixed = false } = decoded;
   const isEvaluated =
     isMixed || (format >= COMMANDS_FORMAT && ops.some((op) => op?.kind === 'execute'));
-  if (isMixed && (batch.ignoresKeyGroups || ops.some((op) => op && isCoordinated(op)))) {
-    const whose = batch.ignoresKeyGroups ? 'of a client that ignores key groups' : 'across shards';
-    const message = `commands ${whose} cannot share a write batch with other ops`;
+  if (isMixed && ops.some((op) => op && isCoordinated(op))) {
+    const message = 'commands across shards cannot share a write batch with other ops';
     done(rejectedWrite({ batch }, Code.INVALID_ARGUMENT, message));
     return;
   }
@@ -109,15 +112,7 @@ export function submitWrite(
     rejectForbidden(replica, quotas, write);
     return;
   }
-  const routed = batch.ignoresKeyGroups
-    ? replica.executor.routeByHash(write, context.isMigrating)
-    : write;
-  if (routed === undefined) {
-    released();
-    done(rejectedWrite({ batch }, Code.UNAVAILABLE, 'the new leader is catching up'));
-    return;
-  }
-  queueWrite(replica, quotas, routed, routed.rejections.length + deniedCount);
+  queueWrite(replica, quotas, write, rejectedCount);
 }
 
 /**

@@ -27,9 +27,7 @@ export function withPlaceholders(
   return queue.flatMap((write) => {
     if (isLive(write)) return write;
     const first = firstNeeded.get(sessionOf(write)) ?? (isMoving ? 0 : Infinity);
-    // The redirects of a client that ignores key groups have a meaning of their own.
-    const mayRedirect = write.isEvaluated || !write.batch.ignoresKeyGroups;
-    if (write.batch.sequence >= first && mayRedirect) return placeholderFor(write, first);
+    if (write.batch.sequence >= first) return placeholderFor(write, first);
     write.released();
     return [];
   });

@@ -148,17 +148,6 @@ export class Writes {
     return this.#controls.some(({ control }) => matches(control));
   }
 
-  /** Whether this batch is queued or in flight, and its sender still waits for it. */
-  has(session: number, sequence: number): boolean {
-    const matches = (write: QueuedWrite): boolean =>
-      write.batch.session === session &&
-      write.batch.sequence === sequence &&
-      !write.isPlaceholder &&
-      !this.#timedOut.has(write);
-    for (const { writes } of this.#waiters.values()) if (writes.some(matches)) return true;
-    return this.someQueued(matches);
-  }
-
   get queued(): readonly QueuedWrite[] {
     return this.#queue.slice(this.#head);
   }

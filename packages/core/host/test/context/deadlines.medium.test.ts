@@ -108,22 +108,3 @@ describe('a call ends at its deadline', () => {
     expect(await client.text(leader, 'k')).toBe('late');
   });
 });
-
-describe("a read that depends on its session's writes", () => {
-  it('is rejected if the session is gone, since they may be missing', async () => {
-    const { leader, client } = await start();
-    const close = { kind: 'close', transmission: 2, group: 0, session: client.session } as const;
-    await client.wait((done) => leader.calls?.close(close, anonymous, done));
-    const read = await client.read(leader, ['k'], { afterSequence: client.sequence + 1 });
-    expect(read).toMatchObject({ code: Code.SESSION_UNKNOWN, results: [] });
-    expect(await client.text(leader, 'k')).toBe('v');
-  });
-
-  it('is also rejected if the session ends while it waits', async () => {
-    const { leader, client } = await start();
-    const close = { kind: 'close', transmission: 2, group: 0, session: client.session } as const;
-    const read = client.read(leader, ['k'], { afterSequence: client.sequence + 1 });
-    leader.calls?.close(close, anonymous, () => undefined);
-    expect((await read).code).toBe(Code.SESSION_UNKNOWN);
-  });
-});

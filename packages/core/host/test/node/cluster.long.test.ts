@@ -131,25 +131,6 @@ describe('linearizable reads', () => {
     const response = await client.read(leader, ['a']);
     expect(response.code).toBe(Code.NOT_LEADER);
   });
-
-  it("wait for the session's earlier writes, or get RETRY", async () => {
-    const { client, leader } = await ready();
-    await client.write(leader, [set('a', '1')]);
-    const missing = await client.read(leader, ['a'], { afterSequence: 2 });
-    expect(missing.code).toBe(Code.RETRY);
-    const there = await client.read(leader, ['a'], { afterSequence: 1 });
-    expect(there.code).toBe(Code.OK);
-  });
-
-  it.each([
-    ['outwait a slow commit', 200, Code.OK],
-    ['do not pile up behind a stalled one', 900, Code.RETRY],
-  ])('%s', async (_, syncMs, code) => {
-    const { sim, client, leader } = await ready();
-    for (const node of sim.nodes) node.syncMs = syncMs;
-    client.send(leader, [set('a', '1')], () => undefined);
-    expect((await client.read(leader, ['a'], { afterSequence: 1 })).code).toBe(code);
-  });
 });
 
 describe('a TTL', () => {

@@ -26,10 +26,10 @@ const setAutoSplit = (sim, autoSplit) =>
 const holdsOf = (node) => node.replica.store.settings().splitHolds;
 
 describe('cluster.auto_split', () => {
-  it('holds splits for an old client of a follower, across a restart, until it is on', async () => {
+  it('holds splits for the Redis port of a follower, across a restart, until it is on', async () => {
     const { sim, follower, joiner } = await start();
-    follower.calls.oldClientConnected(anonymous);
-    await sim.time.until(() => holdsOf(follower) === SplitHold.OLD_CLIENT, 5_000, 'the hold');
+    follower.calls.holdSplits(SplitHold.REDIS_PORT);
+    await sim.time.until(() => holdsOf(follower) === SplitHold.REDIS_PORT, 5_000, 'the hold');
     for (const node of sim.nodes.slice(0, 3)) node.crash();
     for (const node of sim.nodes.slice(0, 3)) await node.start();
     await sim.join(joiner);
@@ -37,7 +37,7 @@ describe('cluster.auto_split', () => {
     expect(groupsOf(sim).count).toBe(1);
     // The joining node has the meta group's state, so it was not kept waiting for the suspended
     // split.
-    expect(holdsOf(joiner)).toBe(SplitHold.OLD_CLIENT);
+    expect(holdsOf(joiner)).toBe(SplitHold.REDIS_PORT);
     expect((await admin(sim, { kind: 'listMembers' })).waitsFor).toEqual([]);
 
     await setAutoSplit(sim, 'on');
@@ -47,16 +47,16 @@ describe('cluster.auto_split', () => {
   it('records a hold that was observed while there was no leader', async () => {
     const { sim, leader, follower } = await start();
     leader.crash();
-    follower.calls.oldClientConnected(anonymous);
+    follower.calls.holdSplits(SplitHold.REDIS_PORT);
     await sim.time.until(() => holdsOf(follower) !== 0, 10_000, 'the hold');
-    expect(holdsOf(follower)).toBe(SplitHold.OLD_CLIENT);
+    expect(holdsOf(follower)).toBe(SplitHold.REDIS_PORT);
   });
 
   it('rejects an automatic split that reaches the log after the hold', async () => {
     const { sim, leader } = await start();
     const nodeUids = [leader.nodeUid];
     const control = { kind: 'splitGroup', group: 0, into: 2, nodeUids, isAutomatic: true };
-    leader.calls.oldClientConnected(anonymous);
+    leader.calls.holdSplits(SplitHold.REDIS_PORT);
     const result = await new HostClient(sim, anonymous).wait((done) =>
       leader.replica.proposeControl(control, Infinity, done),
     );
@@ -73,19 +73,5 @@ describe('cluster.auto_split', () => {
     await untilSplit(sim, 3);
     await sim.time.run(longEnoughMs);
     expect(groupsOf(sim).count).toBe(3);
-  });
-
-  it('ignores an old client that has no permissions', async () => {
-    const access = {
-      roles: [{ name: 'reader', grants: [{ verb: 'read', prefix: '' }] }],
-      bindings: [{ principal: 'client/app', role: 'reader' }],
-      tokens: [],
-    };
-    const { sim, follower } = await start({ access });
-    follower.calls.oldClientConnected(anonymous);
-    await sim.time.run(longEnoughMs);
-    expect(holdsOf(follower)).toBe(0);
-    follower.calls.oldClientConnected(originOf('client/app'));
-    await sim.time.until(() => holdsOf(follower) !== 0, 5_000, 'the hold');
   });
 });

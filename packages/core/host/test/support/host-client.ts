@@ -84,7 +84,7 @@ export class HostClient {
   read(
     node: SimNode,
     keys: readonly (string | Op)[],
-    over: { consistency?: Consistency; afterSequence?: number } = {},
+    over: { consistency?: Consistency } = {},
   ): Promise<ReadResponse> {
     return this.wait((done) => this.sendRead(node, keys, done, over));
   }
@@ -93,7 +93,7 @@ export class HostClient {
     node: SimNode,
     keys: readonly (string | Op)[],
     done: (response: ReadResponse) => void,
-    over: { consistency?: Consistency; afterSequence?: number } = {},
+    over: { consistency?: Consistency } = {},
   ): void {
     const encoder = new OpsEncoder();
     for (const key of keys) encoder.add(typeof key === 'string' ? opFor.get(key) : key);
@@ -102,7 +102,7 @@ export class HostClient {
       transmission: 8,
       group: this.#group,
       session: this.session,
-      afterSequence: over.afterSequence ?? 0,
+      afterSequence: 0,
       consistency: over.consistency ?? Consistency.LINEARIZABLE,
       remainingMs: REMAINING_MS,
       ops: encoder.finish(undefined),

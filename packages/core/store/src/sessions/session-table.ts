@@ -101,12 +101,6 @@ export class SessionTable {
     return { appliedSequence, firstOutstanding };
   }
 
-  hasRedirects(id: number): boolean {
-    return (this.sessions.get(id)?.batches ?? []).some(({ response }) =>
-      response.exceptions.some(({ code }) => code === Code.WRONG_GROUP),
-    );
-  }
-
   /** Reports all existing sessions to the watcher, then every change. Undefined unsubscribes. */
   watch(watcher: SessionWatcher | undefined): void {
     this.watcher = watcher;

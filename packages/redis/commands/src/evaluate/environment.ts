@@ -92,7 +92,7 @@ export interface KeyObserver {
   /** Commands within one of these groups need not be reported. */
   readonly groups: KeyGroups;
   /** A command has used keys that `groups` do not keep together. */
-  usedTogether(command: string, keys: readonly UsedKey[]): void;
+  usedTogether(keys: readonly UsedKey[]): void;
   /** No group can help a command. `failure` is printable ASCII, in the form `kind: example`. */
   needsOneShard(failure: string): void;
 }

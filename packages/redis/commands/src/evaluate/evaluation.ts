@@ -251,7 +251,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   /** Throws unless this shard serves the idempotency record. */
   useRecord(key: Bytes): void {
     this.#keys.beginUnit(false);
-    this.#keys.beginCommand('', true);
+    this.#keys.beginCommand(true);
     this.useKey(keyOfStored(key), databaseOfStored(key));
   }
 
@@ -269,12 +269,12 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     if (unit instanceof OpUnit) {
       this.isKeyValueOp = true;
       this.#keys.beginUnit(false);
-      this.#keys.beginCommand('cashe.op', true);
+      this.#keys.beginCommand(true);
       this.#absent = undefined;
       return unit.run(this);
     }
     if (unit instanceof StagedUnit) {
-      this.#keys.beginCommand('cashe.staged', true);
+      this.#keys.beginCommand(true);
       return replay(unit, this);
     }
     if (!isTransaction) {
@@ -334,7 +334,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   #beginCommand(command: Command): void {
     const { fansOut = false, name } = command;
     const isWholeMsetnx = name === 'msetnx' && this.#unit?.isTransaction === false;
-    this.#keys.beginCommand(name, fansOut || isWholeMsetnx);
+    this.#keys.beginCommand(fansOut || isWholeMsetnx);
   }
 
   /** Checks a command of a transaction before any of them runs. */

@@ -521,8 +521,8 @@ function isWatch({ commands, isTransaction }: CommandUnit): boolean {
   return !isTransaction && commandNamed(commands[0]![0]!) === watchCommand;
 }
 
-/** Whether even an SDK of 0.5.0 runs the unit across shards. */
-export function mayRunAcross({ commands, isTransaction }: CommandUnit): boolean {
+/** Whether the unit is expected to span shards, so that no key group is missing if it does. */
+function mayRunAcross({ commands, isTransaction }: CommandUnit): boolean {
   const command = commandNamed(commands[0]?.[0] ?? '');
   return isTransaction || command?.fansOut === true || command?.name === 'msetnx';
 }

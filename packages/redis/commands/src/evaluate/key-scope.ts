@@ -30,7 +30,6 @@ export class KeyScope {
   #unitKey: Bytes | undefined;
   #unitDatabase = 0;
   #isAtomic = true;
-  #name = '';
   /** The command's keys may be in different slots, as those of MGET may. */
   #fansOut = false;
   /** The first key of the command, its database, and with several shards its slot. */
@@ -64,8 +63,7 @@ export class KeyScope {
     this.spansSlots = false;
   }
 
-  beginCommand(name: string, fansOut: boolean): void {
-    this.#name = name;
+  beginCommand(fansOut: boolean): void {
     this.#fansOut = fansOut;
     this.#key = undefined;
     this.#lastKey = undefined;
@@ -126,7 +124,7 @@ export class KeyScope {
     }
     const { keyObserver } = this.#environment;
     if (keyObserver === undefined || this.#key === undefined) return;
-    if (this.#apart !== undefined) keyObserver.usedTogether(this.#name, this.#spanned());
+    if (this.#apart !== undefined) keyObserver.usedTogether(this.#spanned());
   }
 
   #add(key: Bytes, database: number): void {

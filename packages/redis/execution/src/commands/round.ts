@@ -380,8 +380,7 @@ export class Round {
     if (request === undefined) return rejected(Code.INVALID_ARGUMENT, 0);
     const keyOwner = this.#leader.commands.otherOwnerOf(op, request);
     if (keyOwner !== undefined) {
-      // A client that ignores key groups would fail the skipped commands on the slot's other keys.
-      if (!write.batch.ignoresKeyGroups) skipped?.evaluated(request);
+      skipped?.evaluated(request);
       return rejected(Code.WRONG_GROUP, keyOwner);
     }
     if (skipped?.skips(request)) return leftUndone;

@@ -1,6 +1,7 @@
-import { slotOfKey } from '@cashe/codec';
+import { KeyGroups, slotOfKey } from '@cashe/codec';
 import { checkInvariants } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
+import { byNode } from '../../../../core/host/src/requests/calls.js';
 import { leaderOf, replicaOf } from '../../../../core/host/test/support/groups.js';
 import {
   admin,
@@ -10,7 +11,6 @@ import {
   untilShards,
 } from '../../../../core/host/test/support/splits.js';
 import { Watcher } from '../../../../core/host/test/support/watcher.js';
-import { multi } from '../support/command-client.js';
 import { startCluster } from '../support/command-cluster.js';
 import { ShardedClient } from '../support/sharded-client.js';
 
@@ -59,91 +59,46 @@ async function keyCounts(sim) {
   return counts;
 }
 
-describe('the key groups that are learned for an SDK before 0.6.0', () => {
-  async function startOlder(options = {}) {
-    const started = await start(options);
-    const { sim } = started;
-    const follower = sim.nodes.find((node) => node.cluster && node !== sim.leader());
-    (follower ?? sim.leader()).calls.keepAllGroups({ principal: 'anonymous', address: '' });
-    return started;
-  }
+describe('the first split', () => {
+  const suggest = async (sim, text) => {
+    const { calls, nodeId, replica } = sim.leader();
+    const call = { kind: 'reportBusyKeys', patterns: KeyGroups.parse(text).patterns[0] };
+    calls.admin(call, byNode(nodeId), 5_000, () => undefined);
+    await sim.time.until(() => replica.store.settings().suggestedKeyGroups === text, 5_000, text);
+  };
 
-  it('survive a restart of all nodes, and the split follows their plan', async () => {
-    const { sim, client, plan, halve, fill, settings } = await startOlder();
-    await fill('job:', 30);
-    await fill('page:', 20);
-    await client.run('RENAME job:0 job:100');
-    await client.run('SUNION 1 2');
-    await sim.time.run(2_000);
-    for (const node of sim.nodes) node.crash();
-    await Promise.all(sim.nodes.map((node) => node.start()));
+  it('applies the learned key groups as its plan says', async () => {
+    const { sim, plan, halve, fill, settings } = await start();
+    await fill('job:', 10);
+    await fill('page:', 5);
+    await suggest(sim, 'job:*');
     const planned = await plan();
     expect(planned).toMatchObject({
-      keyGroups: [{ patterns: 'job:*', learned: true, keys: 30, slot: slotOfKey('job:') }],
-      failures: [],
-      warnings: [
-        expect.stringMatching(/^an SDK before 0.6.0 has connected/),
-        expect.stringMatching(/^slower .*: sunion on keys without a pattern: \* \*; .*db=0/),
-        expect.stringMatching(/gain little: the key group job:\* holds \d\d%/),
-      ],
+      keyGroups: [{ patterns: 'job:*', learned: true, keys: 10, slot: slotOfKey('job:') }],
+      warnings: [expect.stringMatching(/gain little: the key group job:\* holds \d\d%/)],
     });
-    expect(planned.observedMs).toBeGreaterThan(1_000);
-    expect(settings().keyGroups).toBe('');
     await halve();
     expect(settings()).toMatchObject({ keyGroups: 'job:*', keyUse: '' });
     expect(await keyCounts(sim)).toEqual(planned.shards.map(({ keys }) => keys));
-    for (let at = 1; at < 30; at++)
-      expect(await client.run(`RENAMENX job:${at} job:n${at}`)).toBe(1);
   });
 
-  it('can be ignored, and are learned again after a merge', async () => {
-    const { sim, client, plan, halve, fill, settings } = await startOlder({ nodes: 1 });
-    await fill('job:', 20);
-    await client.run('COPY job:0 job:1');
-    await sim.time.run(1_000);
-    expect((await plan({ ignoreLearned: true })).warnings).toContainEqual(
-      expect.stringMatching(/^slower .*: commands on the keys job:\*$/),
-    );
+  it('can ignore them', async () => {
+    const { sim, halve, settings } = await start({ nodes: 1 });
+    await suggest(sim, 'job:*');
     await halve({ ignoreLearned: true });
     expect(settings().keyGroups).toBe('');
-    await sim.time.run(1_000);
-    await merge(sim, sim.nodes[0]);
-    await untilShards(sim, 1);
-    await client.run('COPY job:0 job:1');
-    await halve();
-    expect((await keyCounts(sim)).sort()).toEqual([0, 20]);
   });
 
-  it('come with the commands that would span shards or fail', async () => {
-    const { sim, client, plan, regroup } = await startOlder({ nodes: 1 });
-    for (const name of 'abcdefghi') await client.run(`SUNION user${name} cart${name}`);
-    await client.run('SUNION 1 2');
-    await client.run(multi(['FLUSHDB']));
-    await sim.time.run(1_000);
-    expect(await plan()).toMatchObject({
-      failures: [expect.stringMatching(/^flushdb in a script or transaction/)],
-      warnings: [
-        expect.stringMatching(/^an SDK before 0.6.0 has connected/),
-        expect.stringContaining('only the key group db=0'),
-      ],
-    });
-    await regroup('db=0');
-    expect((await plan()).warnings.join()).not.toContain('only the key group');
-  });
-
-  it('are applied by an automatic split', async () => {
-    const { sim, client, settings } = await startOlder({
-      joiners: 1,
-      settings: { autoSplit: 'on' },
-    });
-    await client.run('RPOPLPUSH todo doing');
+  it('applies them if it is automatic', async () => {
+    const { sim, settings } = await start({ joiners: 1, settings: { autoSplit: 'on' } });
+    await suggest(sim, 'todo doing');
     await sim.join(sim.nodes[3]);
     await untilShards(sim, 4);
     expect(settings().keyGroups).toBe('todo doing');
   });
 
-  it('leave the number of shards to the cluster if the split only ends a hold', async () => {
-    const { sim, client } = await startOlder({ joiners: 1 });
+  it('leaves the number of shards to the cluster if it only ends a hold', async () => {
+    const { sim, client } = await start({ joiners: 1 });
     await client.run('RPOPLPUSH todo doing');
     await sim.join(sim.nodes[3]);
     await sim.time.run(3_000);

@@ -241,10 +241,6 @@ export class GrpcServer {
     };
   }
 
-  olderSdkStreams(): number {
-    return this.#sessions.olderSdkCount;
-  }
-
   /** Makes health checks report NOT_SERVING ahead of a shutdown. Calls are still served. */
   announceStop(): void {
     this.#health.stop();

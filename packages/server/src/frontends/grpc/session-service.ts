@@ -30,7 +30,6 @@ import { errorText } from '../../system/errors.js';
 import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { Authenticated, Authenticator } from '../shared/authenticate.js';
 import { BatchObserver } from '../shared/batch-observer.js';
-import { mayBeOldClient } from '../shared/compat/old-clients.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { SessionStream } from '../shared/session-stream.js';
 import { GrpcSessionSink } from './session-sink.js';
@@ -77,10 +76,6 @@ export class SessionService {
     return this.#streams.size;
   }
 
-  get olderSdkCount(): number {
-    return [...this.#streams.keys()].filter(({ lacksRedisHash }) => lacksRedisHash).length;
-  }
-
   /** Returns false, leaving the stream untouched, unless it is a Session call. */
   serve(http2: RpcStream, headers: IncomingHttpHeaders): boolean {
     const connection = http2.session;
@@ -93,7 +88,7 @@ export class SessionService {
       reporters?.rejected('unauthenticated');
       fail(http2, toStatus(caller.failure));
     } else if (this.#quotas.take(caller.origin, 1)) {
-      this.#open(http2, { connection, caller, name: '' }, headers['user-agent'] ?? '');
+      this.#open(http2, { connection, caller, name: '' });
     } else {
       reporters?.rejected('streams');
       const message = this.#quotas.rejection;
@@ -102,7 +97,7 @@ export class SessionService {
     return true;
   }
 
-  #open(http2: RpcStream, opened: Opened, userAgent: string): void {
+  #open(http2: RpcStream, opened: Opened): void {
     const { dispatcher, limits, scheduler } = this.#options;
     const { calls, load, reporters } = dispatcher;
     const { origin } = opened.caller;
@@ -149,8 +144,6 @@ export class SessionService {
       onBug: (error) => dispatcher.internalFailure('session', error),
       observer: this.#observer,
       rejections: reporters,
-      onCrossSlotErrors: reporters && ((group, count) => reporters.crossSlotErrors(group, count)),
-      isOldClient: mayBeOldClient(userAgent),
       onClosed: () => {
         this.#streams.delete(stream);
         dispatcher.clients.close(meter);

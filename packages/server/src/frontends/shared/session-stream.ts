@@ -12,7 +12,9 @@ import {
   CLIENT_NAME_BYTES_MAX,
   type ClientHello,
   Code,
+  hasClientFlags,
   type Origin,
+  OUTDATED_CLIENT,
   type ReadBatch,
   type ReadResponse,
   type SessionRequest,
@@ -22,7 +24,6 @@ import {
   windowBytesFor,
 } from '@cashe/codec';
 import {
-  type AdminCalls,
   type DataCalls,
   type HelloView,
   type Quotas,
@@ -32,17 +33,12 @@ import {
 import type { SessionLimits } from '../../config/call-limits.js';
 import type { RejectedCallReason, RejectionReporter } from '../../net/rejections.js';
 import type { BatchObserver } from './batch-observer.js';
-import { crossSlotErrors } from './compat/cross-slot-errors.js';
-import { HashRoutedCalls } from './compat/hash-routed-calls.js';
-import { withUpgradeAdvice } from './compat/old-clients.js';
 import { notInCluster } from './failure.js';
 import { ReadConcurrency } from './read-concurrency.js';
 import { SessionWaits } from './session-waits.js';
-import { haveSameSizes, loadOf, smallMessageLimits, withSmallResults } from './stream-limits.js';
+import { haveSameSizes, loadOf } from './stream-limits.js';
 
-export type SessionCalls = DataCalls &
-  StatusCalls &
-  Pick<AdminCalls, 'keepAllGroups' | 'oldClientConnected'>;
+export type SessionCalls = DataCalls & StatusCalls;
 
 const sessionProtocolVersion = 1;
 
@@ -73,9 +69,6 @@ export interface SessionStreamOptions {
    */
   readonly observer?: BatchObserver | undefined;
   readonly rejections?: RejectionReporter | undefined;
-  readonly onCrossSlotErrors?: ((group: number, count: number) => void) | undefined;
-  /** True if the client may be an old SDK that cannot route keys after a shard split. */
-  readonly isOldClient?: boolean;
   /** The sink's OutputAccount. In-process streams have no output to charge. */
   readonly output?: { admit(bytes: number): boolean; readonly isWaiting: boolean } | undefined;
   /** Logs an exception and returns the failure that ends the stream. Without it, it is rethrown. */
@@ -99,20 +92,12 @@ interface WaitingRead {
 
 type State = 'awaitingHello' | 'open' | 'closed';
 
-const unknownHash =
-  "this cluster's cluster.slot_hash is redis, which this client does not know: " +
-  'upgrade @cashe/client to 0.7.0 or later';
-
 export class SessionStream {
-  /** The client's hello has shown that it cannot route by the hash of Redis. */
-  lacksRedisHash = false;
   readonly #options: SessionStreamOptions;
   readonly #helloTimer: TimerHandle;
-  #batchCalls: Pick<DataCalls, 'read' | 'write'>;
   #state: State = 'awaitingHello';
   #bytesMax = 0;
-  #acceptsLargeMessages = false;
-  #runsAcrossShards = false;
+  #isOutdated = false;
   #batchesInFlight = 0;
   #bytesInFlight = 0;
   readonly #readConcurrency: ReadConcurrency;
@@ -137,10 +122,7 @@ export class SessionStream {
     this.#readConcurrency = new ReadConcurrency(options.limits);
     const { blocked } = options;
     const send = (response: ReadResponse): void => this.#emit(response);
-    this.#batchCalls = options.calls;
-    const read: DataCalls['read'] = (batch, origin, done) =>
-      this.#batchCalls.read(batch, origin, done);
-    this.#waits = blocked && new SessionWaits({ ...options, calls: { read }, blocked, send });
+    this.#waits = blocked && new SessionWaits({ ...options, blocked, send });
     const { helloMs } = options.limits;
     this.#helloTimer = options.scheduler.schedule(helloMs, () => {
       this.#rejected('helloTimeout');
@@ -155,16 +137,12 @@ export class SessionStream {
       else this.#onHello(request);
     } else if (this.#state === 'awaitingHello') {
       this.fail('INVALID_ARGUMENT', `the first message is ${request.kind}; it must be hello`);
-    } else if (request.kind !== 'close' && this.#cannotRoute) {
+    } else if (this.#isOutdated) {
       // If the stream ended instead, an SDK would keep reconnecting and report only timeouts.
-      this.#emit(rejectedRequest(request, Code.INVALID_ARGUMENT, unknownHash));
+      this.#emit(rejectedRequest(request, Code.INVALID_ARGUMENT, OUTDATED_CLIENT));
     } else if (request.kind !== 'read' || !this.#takesAsWait(request)) {
       this.#onBatch(request);
     }
-  }
-
-  get #cannotRoute(): boolean {
-    return this.lacksRedisHash && this.#options.calls.hello()?.keyGroups?.hash === 'redis';
   }
 
   #takesAsWait(batch: ReadBatch): boolean {
@@ -274,20 +252,10 @@ export class SessionStream {
     } else {
       scheduler.cancel(this.#helloTimer);
       this.#state = 'open';
-      this.lacksRedisHash = client.knowsRedisHash !== true;
-      this.#acceptsLargeMessages = client.acceptsLargeMessages === true;
-      if (client.knowsKeyGroups !== true) {
-        // Both came with release 0.4.0.
-        const repeatsEarlyReads = this.#acceptsLargeMessages;
-        const onBug = (error: unknown): void => this.crash(error);
-        this.#batchCalls = new HashRoutedCalls({ calls, repeatsEarlyReads, onBug });
-      }
+      this.#isOutdated = !hasClientFlags(client);
       // A batch must always fit into the window, unless it is large enough to overdraw it.
       const batchBytesMax = Math.min(hello.limits.batchBytesMax, wholeEntryLimitsMax.batchBytesMax);
       this.#bytesMax = Math.max(limits.bytesMax, batchBytesMax);
-      if (this.#options.isOldClient) calls.oldClientConnected(this.#options.origin);
-      this.#runsAcrossShards = client.runsAcrossShards === true;
-      if (!this.#runsAcrossShards) calls.keepAllGroups(this.#options.origin);
       this.#sendHello(hello);
     }
   }
@@ -303,7 +271,7 @@ export class SessionStream {
       groupCount: hello.groupCount,
       batchesMax: limits.batchesMax,
       bytesMax: this.#bytesMax,
-      limits: this.#acceptsLargeMessages ? hello.limits : smallMessageLimits(hello.limits),
+      limits: hello.limits,
       settingsHash: hello.settingsHash,
       slots: hello.slots,
       recoveries: hello.recoveries,
@@ -327,7 +295,7 @@ export class SessionStream {
     this.#maybeEnd();
   }
 
-  /** The notice rides on a leader hint, because older clients reject unknown kinds of messages. */
+  /** The notice rides on a leader hint, because clients reject unknown kinds of messages. */
   #announcePause(pauseMs: number): void {
     this.#emit({ kind: 'leader', group: 0, term: 0, nodeId: '', clientAddress: '', pauseMs });
   }
@@ -367,14 +335,6 @@ export class SessionStream {
     }
   }
 
-  #countCrossSlotErrors(batch: Batch, response: SessionResponse): void {
-    const { onCrossSlotErrors } = this.#options;
-    if (onCrossSlotErrors === undefined || (batch.kind !== 'read' && batch.kind !== 'write'))
-      return;
-    const count = crossSlotErrors(batch, response);
-    if (count > 0) onCrossSlotErrors(batch.group, count);
-  }
-
   #execute(received: Batch, bytes: number): void {
     const { calls, origin, observer } = this.#options;
     const observed = observer?.begin(received);
@@ -387,14 +347,13 @@ export class SessionStream {
       this.#release(bytes);
       try {
         observed?.ended(response);
-        if (!this.#runsAcrossShards) this.#countCrossSlotErrors(batch, response);
         this.#completed(response, bytes);
       } catch (error) {
         this.crash(error);
       }
     };
     if (batch.kind === 'write') {
-      this.#batchCalls.write(this.#withinDeadline(batch), origin, respond);
+      calls.write(this.#withinDeadline(batch), origin, respond);
     } else if (batch.kind === 'open') {
       calls.open(this.#withinDeadline(batch), origin, respond);
     } else if (batch.kind === 'close') {
@@ -427,7 +386,7 @@ export class SessionStream {
       }
       const batch = waitedMs > 0 ? { ...read.batch, remainingMs } : read.batch;
       this.#readConcurrency.begun(bytesOf(read.batch));
-      this.#batchCalls.read(batch, origin, (response) => {
+      calls.read(batch, origin, (response) => {
         this.#serveRead(read, response);
         this.#startReads();
       });
@@ -463,7 +422,7 @@ export class SessionStream {
     if (this.#state === 'closed') return;
     this.#batchesInFlight -= 1;
     this.#bytesInFlight -= bytes;
-    this.#emit(this.#options.isOldClient ? withUpgradeAdvice(response) : response);
+    this.#emit(response);
     this.#maybeEnd();
   }
 
@@ -475,7 +434,7 @@ export class SessionStream {
     if (this.#state === 'closed') return;
     const { sink, limits } = this.#options;
     try {
-      sink.send(this.#acceptsLargeMessages ? response : withSmallResults(response));
+      sink.send(response);
     } catch (error) {
       this.crash(error);
       return;

@@ -15,7 +15,6 @@ export class CallMetrics implements Reporters {
   readonly #rejected: Counter;
   readonly #batchOps: Histogram;
   readonly #gaps: Counter;
-  readonly #crossSlotErrors: Counter;
   readonly #byFrontend: ReadonlyMap<Frontend, FrontendCalls>;
 
   constructor(instruments: Instruments) {
@@ -44,11 +43,6 @@ export class CallMetrics implements Reporters {
       'Gap events sent to watchers that missed changes',
       ['reason'],
     );
-    this.#crossSlotErrors = instruments.counter(
-      'cashe_cross_slot_errors_total',
-      'Commands and scripts that failed with CROSSSLOT for lack of a key group',
-      ['group'],
-    );
     const frontends: readonly Frontend[] = ['session', 'unary', 'rest', 'redis'];
     this.#byFrontend = new Map(
       frontends.map((frontend) => [
@@ -68,10 +62,6 @@ export class CallMetrics implements Reporters {
 
   missed(reason: GapReason): void {
     this.#gaps.inc({ reason });
-  }
-
-  crossSlotErrors(group: number, count: number): void {
-    this.#crossSlotErrors.inc({ group }, count);
   }
 
   batch(kind: 'write' | 'read', opCount: number): void {

@@ -73,9 +73,6 @@ export class Metrics {
 
   #refresh(): void {
     const view = this.#sources.view();
-    // An alert sees the first error only if the series has been 0 before.
-    for (const { group } of [...view.groups, ...view.replicas])
-      this.reporters.crossSlotErrors(group, 0);
     this.#groups.refresh(view, this.#sources.condition());
     this.#node.refresh(this.#sources, this.readiness());
     this.#process.refresh();

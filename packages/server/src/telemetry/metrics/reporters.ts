@@ -22,6 +22,4 @@ export interface Reporters extends RejectionReporter {
   calls(frontend: Frontend): CallReporter;
   /** Records that a watcher was sent a gap event because it missed changes. */
   missed(reason: GapReason): void;
-  /** Records commands that failed with CROSSSLOT for lack of a key group. */
-  crossSlotErrors(group: number, count: number): void;
 }

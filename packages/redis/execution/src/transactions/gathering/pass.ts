@@ -138,7 +138,7 @@ export class Pass {
       looked: (found) => void (found ? this.#lookups.hits++ : this.#lookups.misses++),
       keyObserver: {
         groups: replica.store.slots.keys.groups,
-        usedTogether: (_, keys) => this.#together.set(view.footprint, keys),
+        usedTogether: (keys) => this.#together.set(view.footprint, keys),
         needsOneShard: () => undefined,
       },
       gathering: {
@@ -230,7 +230,7 @@ export class Pass {
     const keys = this.#together.get(footprint);
     if (keys === undefined) return;
     const owners = new Set(Array.from(footprint.slots, (slot) => store.groups().slots[slot]));
-    if (owners.size > 1) commands.keyObserver?.spannedShards(keys);
+    if (owners.size > 1) commands.keyObserver?.usedTogether(keys);
   }
 
   #call(args: CommandArgs, run: () => Reply, charge: (steps: number) => void): Reply {
