@@ -72,8 +72,6 @@ export const FeatureFormat = {
   cancelledEntries: 20,
   /** Idempotency records may exceed their allowance and 4 MiB, and omit the fields of entries. */
   recordPools: 20,
-  /** Each of a call's idempotency keys identifies it. */
-  linkedKeys: 20,
   /** A lower budget takes only unused memory, unless it states an amount to evict. */
   softBudgets: 20,
   /** Under `volatile-lru`, keys with a TTL keep a small share of a full cache. */

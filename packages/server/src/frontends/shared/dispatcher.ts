@@ -236,8 +236,7 @@ export class Dispatcher {
   /** For how long the idempotency key of a gRPC call has an effect, or 0 if it has none. */
   get grpcKeyTtlMs(): number {
     const { ignoreIdempotencyKeys, limits } = this.#options;
-    const isIgnored = ignoreIdempotencyKeys === 'all' || !IdempotentCall.isSupported(this.calls);
-    return isIgnored ? 0 : limits.idempotencyTtlMs;
+    return ignoreIdempotencyKeys === 'all' ? 0 : limits.idempotencyTtlMs;
   }
 
   /**

@@ -75,7 +75,10 @@ export interface IdempotentUnit {
 
 /** The step of the records that link a call's further keys to its first. */
 const LINK_STEP = 0xffff;
-/** Commands that do nothing. Their replies, which no pop has, stand for no record and a timeout. */
+/**
+ * Commands that do nothing, and only carry a token whose anchor no key-value op can name. Their
+ * replies, which no pop has, stand for no record and a timeout.
+ */
 const [PROBE, NO_RECORD] = [['ping'], 'PONG'];
 const [TIME_OUT, TIMED_OUT] = [['unwatch'], 'OK'];
 const OTHERS_MAY_HAVE_RUN = 'other ops of the batch may have taken effect';
@@ -99,18 +102,12 @@ export class IdempotentCall {
   #steps = 0;
   #isBound: boolean;
 
-  static isSupported(calls: CallNode['calls']): boolean {
-    return calls.outdatedMember(FeatureFormat.idempotency) === undefined;
-  }
-
-  /** Older releases ignore the key, so a call that has one must not fail during an upgrade. */
   static of(
     node: CallNode,
     received: IdempotencyHeaders,
     remainingMs: number,
   ): IdempotentCall | undefined {
     if (received.idempotencyKey === undefined) return undefined;
-    if (!IdempotentCall.isSupported(node.calls)) return undefined;
     return new IdempotentCall(node, received, remainingMs);
   }
 
@@ -267,9 +264,7 @@ export class IdempotentCall {
     if (failure === undefined || this.#request === undefined) return error;
     if (failure.code === 'UNKNOWN_OUTCOME')
       return new CallError({ ...failure, code: 'UNAVAILABLE' });
-    // Older releases do not report whether a script has written.
-    const hasOutcome = this.#node.calls.outdatedMember(FeatureFormat.scriptWrites) === undefined;
-    const reason = hasOutcome ? reasonOf(failure) : reasons.get(failure.message);
+    const reason = reasonOf(failure);
     if (reason === undefined) return error;
     const message = idempotencyErrors[reason];
     if (reason === 'IDEMPOTENCY_KEY_REUSED') return invalidArgument(message, { reason });
@@ -279,10 +274,7 @@ export class IdempotentCall {
   #identify(parts: readonly (Bytes | Uint8Array)[]): void {
     if (this.#request !== undefined) return;
     const { idempotencyKey: header, preconditions = '' } = this.#received;
-    const keys = Array.isArray(header) ? header : [header];
-    // An older node joins the keys, and a retry through it must find the same record.
-    const isJoined = keys.length > 1 && this.#node.calls.outdatedMember(FeatureFormat.linkedKeys);
-    this.#unlinked = idsOf(isJoined ? [keys.join(', ')] : keys);
+    this.#unlinked = idsOf(Array.isArray(header) ? header : [header]);
     this.#request = {
       id: this.#unlinked.shift()!,
       fingerprint: fingerprintOf([preconditions, ...parts]),

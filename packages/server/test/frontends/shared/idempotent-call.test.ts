@@ -12,15 +12,15 @@ import { NodeShards } from '../../../src/frontends/shared/commands/node-shards.j
 import { IdempotentCall } from '../../../src/frontends/shared/idempotent-call.js';
 import { realScheduler } from '../../../src/system/real-time.js';
 
-function newCall(oldMember?: string): IdempotentCall {
-  const calls = { hello: () => undefined, groupsWith: () => [0], outdatedMember: () => oldMember };
+function newCall(isKeyUnique = false): IdempotentCall {
+  const calls = { hello: () => undefined, groupsWith: () => [0], outdatedMember: () => undefined };
   const node = {
     calls,
     limits: { idempotencyTtlMs: 1000 },
     shards: new NodeShards(calls),
     bindings: new BindingGate({ ...calls, deadlineClockMs: () => 0 }, realScheduler),
   };
-  return IdempotentCall.of(node, { idempotencyKey: 'key' }, 60_000);
+  return IdempotentCall.of(node, { idempotencyKey: 'key', isKeyUnique }, 60_000);
 }
 
 it('fails a batch with a retryable code if one outcome is unknown', async () => {
@@ -39,8 +39,13 @@ it('says why a batch with a rejected op has an unknown outcome', async () => {
   );
 });
 
-it('ignores the key while an older member would', () => {
-  expect(newCall('n2')).toBeUndefined();
+it('gives a write with a unique key the token of 0.13.0, whose nodes may get its retry', async () => {
+  const tokens = [];
+  await newCall(true).runOps([opFor.set('k', Buffer.from('value'), 0, false)], async ([op]) => {
+    tokens.push(Buffer.from(op.idempotency, 'latin1').toString('hex'));
+    return [{ kind: 'written' }];
+  });
+  expect(tokens).toEqual(['c9dbb68f6ce2922386621192cdb10042af19e4730001000003e800']);
 });
 
 it('does not get the recorded replies when a flush must visit the shards again', async () => {
