@@ -1,5 +1,5 @@
 /** Evaluates a leader's queued Redis commands in rounds, and proposes each round as one entry. */
-import { type Code } from '@cashe/codec';
+import type { Code } from '@cashe/codec';
 import type {
   BuiltEntry,
   Proposer,

@@ -39,7 +39,7 @@ it('says why a batch with a rejected op has an unknown outcome', async () => {
   );
 });
 
-it('gives a write with a unique key the token of 0.13.0, whose nodes may get its retry', async () => {
+it('gives a unique key the token of 0.13.0, whose nodes may get the retry', async () => {
   const tokens = [];
   await newCall(true).runOps([opFor.set('k', Buffer.from('value'), 0, false)], async ([op]) => {
     tokens.push(Buffer.from(op.idempotency, 'latin1').toString('hex'));
