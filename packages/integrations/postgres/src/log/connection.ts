@@ -132,14 +132,11 @@ export class LogConnection {
     return found;
   }
 
-  format1Id(): Promise<string | null> {
-    return this.#query("SELECT cashe.identity() ->> 'id'").catch((error) => {
-      // Unlike a locked log, this must not let the pool start.
-      if (error instanceof Unusable && error.kind === 'locked') throw error.cause;
-      // Every format has this function, so the schema is not Cashe's, or is still empty.
-      const isMissing = error instanceof Unusable && error.kind === 'outdated';
-      throw isMissing ? new Unusable('missing', NOT_INSTALLED, { cause: error.cause }) : error;
-    });
+  /** Rejects if the schema is not Cashe's, or is still empty. Only format 1 lacks `read`. */
+  async checkInstalled(): Promise<void> {
+    const found = await this.#query(`SELECT pg_catalog.min(proname::text) FROM pg_catalog.pg_proc
+      WHERE pronamespace = pg_catalog.to_regnamespace('cashe') AND proname IN ('poll', 'read')`);
+    if (found === null) throw new Unusable('missing', NOT_INSTALLED);
   }
 
   /** Where a connection would go now, or null for a replica. Reads do not wait for this. */

@@ -9,7 +9,6 @@ import { realTimers } from '../real-timers.js';
 import type { Gap } from './changes.js';
 import { type LogConnection, type Reply, Unusable } from './connection.js';
 import { Epoch } from './epoch.js';
-import { OlderInstances } from './older-instances.js';
 import { PoolServers } from './pool-servers.js';
 
 /** After a failure, reads fail at once for this long. */
@@ -23,7 +22,7 @@ const SEARCH_MS_MIN = 50;
 export const WAIT_MS_DEFAULT = 1_000;
 
 /** `status` is not used, but programs may pass an object literal that has it. */
-export type CasheClient = Pick<Cashe, 'addSource' | 'invalidateTags' | 'status'>;
+export type CasheClient = Pick<Cashe, 'addSource' | 'status'>;
 
 export interface ReaderSettings {
   /** Stands for the role and the settings of the pool's connections. */
@@ -44,7 +43,6 @@ export class LogReader implements ChangeLog {
   failure: Error | undefined = new Error('the change log has not been read yet');
   readonly #connection: LogConnection;
   readonly #settings: ReaderSettings;
-  readonly #older: OlderInstances;
   readonly #servers: PoolServers;
   /** The connection's work must not inherit the load or the scope of the call that starts it. */
   readonly #context = new AsyncResource('CashePostgres');
@@ -80,7 +78,6 @@ export class LogReader implements ChangeLog {
     this.#servers = servers;
     this.#connection = connection;
     this.#settings = settings;
-    this.#older = new OlderInstances(cashe);
     this.source = cashe.addSource({
       name: 'PostgreSQL',
       maxLagMs: 0,
@@ -147,16 +144,12 @@ export class LogReader implements ChangeLog {
    */
   committed(changes: 'rows' | 'schema'): Promise<unknown> | undefined {
     this.source.changed?.();
-    const older = this.#older.invalidate();
-    if (changes === 'rows') {
-      if (older !== undefined) this.recheckSchema();
-      return older && this.#withinWaitMs(older);
-    }
+    if (changes === 'rows') return undefined;
     this.#mustCheckSchema = true;
     this.#mayHaveEnded = true;
     // The commit shows that the database is back, and may have been `install`.
     this.#pausedUntilMs = 0;
-    return this.#withinWaitMs(Promise.allSettled([older, this.#read()]));
+    return this.#withinWaitMs(this.#read());
   }
 
   /** A function that is not cached reads no log, but must notice when its table gets triggers. */
@@ -243,7 +236,6 @@ export class LogReader implements ChangeLog {
         this.failure = undefined;
         this.#mayHaveEnded &&= this.#mustCheckSchema;
         this.#mustReport = true;
-        this.#older.dismiss();
       } catch (error) {
         this.#fail(error as Error);
         throw error;
@@ -252,11 +244,10 @@ export class LogReader implements ChangeLog {
     return this.#nextRead;
   }
 
-  /** If the search for older instances fails, so does `start`: no write may go past them. */
   #attempt(checksSchema: boolean): Promise<void> {
     return this.#advance(checksSchema).catch(async (error) => {
       const isOutdated = error instanceof Unusable && error.kind === 'outdated';
-      if (isOutdated) this.#older.note(await this.#connection.format1Id());
+      if (isOutdated) await this.#connection.checkInstalled();
       throw error;
     });
   }
@@ -282,7 +273,6 @@ export class LogReader implements ChangeLog {
     if (id === null || id !== description.log.epoch) {
       throw new Error('the schema keeps changing');
     }
-    this.#older.note(description.format1Id);
     const { sessionId, tagsMax } = this.#settings;
     this.#epoch = new Epoch(id, description, snapshot, sessionId, tagsMax);
   }

@@ -1,6 +1,8 @@
 /**
- * What remains of format 1, so that the pools of release 0.10.0 still start and run uncached, and
- * its migration still succeeds. See docs/internals/postgres.md#the-schema.
+ * What remains of format 1, which release 0.10.0 installed. This release's pools use none of it.
+ * But the pools of 0.13.0 call `cashe.identity()`, and its `install` and `check` take any missing
+ * object for damage. So only the next release can stop creating them. `HAS_FORMAT_1` and the
+ * emptying of the old trigger functions are the migration, and stay.
  */
 import { createSql } from './relations.js';
 import { SAFE_PATH } from './sql.js';

@@ -3,7 +3,6 @@ import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { Client } from 'pg';
 import { migrationSql } from '../../src/index.js';
 import { blockSql, setUpSql } from '../../src/schema/migration.js';
 import { Application, eventually, NEVER_MS, PRODUCTS } from '../support/application.js';
@@ -66,36 +65,18 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     expect(await app.sql(left)).toEqual([]);
   });
 
-  /** Stores an entry with the tag that all results of an old pool have. */
-  async function oldResult() {
-    const cashe = app.cluster.connect();
-    const [{ id }] = await app.sql('SELECT id FROM cashe.installation');
-    await cashe.set('old', 'result', { tags: [`pg:${id}:all`] });
-    return () => cashe.get('old');
-  }
-
-  it("starts only if it knows how to remove old pools' results", async () => {
+  it('runs uncached on the old triggers, and caches after the migration', async () => {
     await app.sql(FORMAT_1);
-    let failures = 3;
-    class Flaky extends Client {
-      query(config, ...rest) {
-        const fails = /identity/.test(config.text) && failures-- > 0;
-        return fails ? Promise.reject(new Error('reset')) : super.query(config, ...rest);
-      }
-    }
-    await expect(app.instance({}, { Client: Flaky })).rejects.toThrow('reset');
-    const { pool } = await app.instance({}, { Client: Flaky });
-    const result = await oldResult();
-    await pool.query(UPDATE);
-    expect(await result()).toBeUndefined();
+    const { price, errors } = await app.instance();
+    expect([await price(1), await price.isHit(1)]).toEqual([10, false]);
+    expect(errors).toEqual([expect.stringContaining('outdated')]);
+    await app.sql(install());
+    await eventually(() => price.warm(1));
   });
 
-  it('removes the results of old pools that have not noticed the migration yet', async () => {
-    await app.sql(FORMAT_1);
-    const result = await oldResult();
-    await app.sql(install());
-    await (await app.instance()).pool.query(UPDATE);
-    expect(await result()).toBeUndefined();
+  it('caches without the identity of format 1', async () => {
+    await app.sql(`${install()} DROP FUNCTION cashe.identity()`);
+    expect(await (await app.instance()).price.warm(1)).toBe(10);
   });
 
   it('does not take an empty schema for old triggers', async () => {
