@@ -93,7 +93,7 @@ describe('sources', () => {
     const pure = inArea('src').filter(({ pkg }) =>
       /^(raft|store|codec|commands|execution)$/.test(pkg),
     );
-    const native = /^packages\/core\/codec\/src\/wire\/native\.ts:\d+ Buffer$/;
+    const native = /^packages\/core\/codec\/src\/wire\/native\.ts:\d+ (Buffer|TextDecoder)$/;
     expect(pure.flatMap(impurities).filter((one) => !native.test(one))).toEqual([]);
   });
 

@@ -1,11 +1,10 @@
-import { quoted, redactAddress } from '@cashe/codec/api';
+import { endpointOf, quoted, redactAddress } from '@cashe/codec/api';
 import type { Cashe } from './api/cashe.js';
 import type { Untyped } from './api/type-helpers.js';
 import type { ValueFormat } from './api/values.js';
 import { connectOptionsOf } from './options/connect-options.js';
 import { invalid } from './options/known-options.js';
 import type { AnyConnectOptions, ConnectOptions } from './options/options.js';
-import { endpointOf } from './transport/endpoint.js';
 
 /**
  * Connects to a cluster through any of its nodes. Resolves as soon as one node responds, or

@@ -1,5 +1,5 @@
 /** Reads command input from a file, standard input or an argument. */
-import { checkJson, decodeText, TextInputError } from '@cashe/codec';
+import { decodeText, parseJson, TextInputError } from '@cashe/codec';
 import { CommandError, exitCodes } from '../program/exit-codes.js';
 import type { Io } from './io.js';
 
@@ -45,7 +45,6 @@ export async function readJson(
     if (argument !== undefined && /^[^[{"]*\.json$/i.test(text)) {
       throw new TextInputError('is a file name, not JSON; pass the file on standard input with <');
     }
-    checkJson(text);
-    return JSON.parse(text, revive) as unknown;
+    return parseJson(text, revive);
   });
 }

@@ -102,22 +102,6 @@ describe('encodings', () => {
     expect((await cashe(['get-many', 'town'])).out).toBe('town "Köln"\n');
   });
 
-  it('accepts Latin-1 in the comments of a YAML file, and nowhere else', async () => {
-    const latin1 = (text) => file('latin1.yaml', Buffer.from(text, 'latin1'));
-    const print = (text) => local(['config', 'print', `--config=${latin1(text)}`]);
-    const commented = await print('\xef\xbb\xbf# Köln\rnode: # für\r\n  zone: \xc3\xa9 # é\n');
-    expect(commented).toMatchObject({ code: 0, out: expect.stringContaining('zone: é') });
-    for (const value of ['"a # é"', 'a#é', '|\n    # é']) {
-      const { code, err } = await print(`# ö\nnode:\n  zone: ${value}\n`);
-      expect([code, err]).toEqual([2, expect.stringMatching(/[34]\b.*Latin-1/)]);
-    }
-    const nodes = `cluster: { genesis: [{ client: "${node.clientAddress}" }] } # Köln\n`;
-    await (await connect({ config: latin1(nodes) })).close();
-    expect((await cashe(['access', 'set', latin1('roles: [] # später\n')])).err).not.toMatch(
-      /Latin/,
-    );
-  });
-
   it('stores the standard input of set byte for byte', async () => {
     const stdin = Buffer.from([0xff, 0xfe, 0x1b, 0, 0xfc]);
     await cashe(['set', 'binary'], { stdin });
@@ -136,7 +120,7 @@ describe('encodings', () => {
     ['deep.json', '['.repeat(400_000), ':1: is nested more than'],
     ['deep.yaml', `a: 1\nb: ${'['.repeat(400_000)}`, ':2: is nested more than'],
     ['block.yaml', '- '.repeat(200_000), ':1: is nested more than'],
-    ['comment.json', '{\n// note\n}', ':2: is not JSON: comments'],
+    ['comment.json', '{\n// note\n}', ':2: is not JSON: Expected property name'],
     ['latin1.yaml', Buffer.from('node:\n  zone: süd', 'latin1'), ':2: is not UTF-8'],
   ])('names the line and the cause in %s', async (name, content, message) => {
     const path = file(name, content);

@@ -1,10 +1,10 @@
 import { readFile } from 'node:fs/promises';
 import {
-  checkJson,
   checkYamlDepth,
   decodeText,
-  decodeYaml,
+  formatAddress,
   lineAt,
+  parseJson,
   TextInputError,
   yamlError,
 } from '@cashe/codec';
@@ -38,10 +38,9 @@ export async function endpointsFrom(file: string): Promise<string[]> {
 }
 
 async function parseDocument(bytes: Uint8Array): Promise<unknown> {
+  const text = decodeText(bytes);
   try {
-    const text = decodeText(bytes);
-    checkJson(text);
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     // Loaded on demand, because few programs use a YAML file.
     const yaml = await import('yaml').catch((cause: unknown) => {
@@ -49,7 +48,7 @@ async function parseDocument(bytes: Uint8Array): Promise<unknown> {
       const advice = 'use a JSON file, or keep the package "yaml" out of the bundle';
       throw new Error(`the YAML parser could not be loaded (${String(cause)}): ${advice}`);
     });
-    const source = decodeYaml(bytes, yaml).replaceAll(/\r(?!\n)/g, '\n');
+    const source = text.replaceAll(/\r(?!\n)/g, '\n');
     checkYamlDepth(source, yaml);
     const document = yaml.parseDocument(source, { prettyErrors: false });
     const [error] = document.errors;
@@ -71,7 +70,7 @@ function minicacheAddress([name, node]: [string, unknown]): string {
   if (typeof host !== 'string' || host === '' || !/^[0-9]+$/.test(String(port))) {
     throw new Error(`nodes.${name} needs a host and a grpc_port`);
   }
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
+  return formatAddress(host, String(port));
 }
 
 function member(value: unknown, name: string): unknown {

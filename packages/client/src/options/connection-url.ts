@@ -1,7 +1,7 @@
 /**
  * Parses `cashe://host1:3000,host2:3000`. The built-in URL class does not support several hosts.
  */
-import { endpointOf } from '../transport/endpoint.js';
+import { endpointOf } from '@cashe/codec/api';
 import { invalid } from './known-options.js';
 
 const DEFAULT_PORT = 3000;

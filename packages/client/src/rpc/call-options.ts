@@ -1,6 +1,6 @@
+import { endpointOf } from '@cashe/codec/api';
 import { type OptionTable, rule } from '../core/option-check.js';
 import { flag, optionTables } from '../options/known-options.js';
-import { endpointOf } from '../transport/endpoint.js';
 
 export const callTable: OptionTable = {
   ...optionTables.invalidateTag,

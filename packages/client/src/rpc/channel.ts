@@ -2,11 +2,11 @@
  * One connection of the pool. It judges its node by what arrives on any stream, because a ping's
  * response can wait behind a download, and a proxy responds to pings for a node that hangs.
  */
+import { endpointOf } from '@cashe/codec/api';
 import { realTimers } from '../core/real-timers.js';
 import type { AddressOrder } from '../transport/address-order.js';
 import type { CallTarget } from '../transport/call.js';
 import { Connection } from '../transport/connection.js';
-import { endpointOf } from '../transport/endpoint.js';
 import { explained } from '../transport/explain.js';
 import { decodeTopology } from '../transport/gen/topology.js';
 import { noToken, watchTopologyPath } from '../transport/session-connector.js';

@@ -1,11 +1,12 @@
 /** One HTTP/2 connection to a node. */
+
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
+import { type Endpoint } from '@cashe/codec/api';
 import { realTimers } from '../core/real-timers.js';
 import type { Time } from '../platform/time.js';
 import type { AddressOrder } from './address-order.js';
-import type { Endpoint } from './endpoint.js';
 import { expectingServer } from './server-identity.js';
 import type { TlsSettings } from './tls-source.js';
 

@@ -4,6 +4,7 @@ import {
   type SessionResponse,
   sessionRequestPieces,
 } from '@cashe/codec';
+import { endpointOf } from '@cashe/codec/api';
 import { CasheError, type CasheErrorCode } from '../core/error.js';
 import type { Connector, Link, LinkFailure, LinkHandler, Topology } from '../core/ports.js';
 import { realTimers } from '../core/real-timers.js';
@@ -11,7 +12,6 @@ import { randomFraction } from '../platform/unpatched.js';
 import type { AddressOrder } from './address-order.js';
 import { type CallEnd, type CallTarget, GrpcCall } from './call.js';
 import { Connection } from './connection.js';
-import { endpointOf } from './endpoint.js';
 import { explained } from './explain.js';
 import { decodeTopology } from './gen/topology.js';
 import { HttpError } from './http-error.js';

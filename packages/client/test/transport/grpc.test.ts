@@ -1,5 +1,6 @@
 // The client's hand-written gRPC is compatible with the generated code, however the bytes are
 // chunked, and rejects malformed input.
+import { endpointOf } from '@cashe/codec/api';
 import {
   ClusterService,
   KVService,
@@ -9,7 +10,6 @@ import {
 } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { endpointOf } from '../../src/transport/endpoint.js';
 import { FrameReader, framed } from '../../src/transport/framing.js';
 import { decodeTopology } from '../../src/transport/gen/topology.js';
 import { sessionPath, watchTopologyPath } from '../../src/transport/session-connector.js';

@@ -62,6 +62,7 @@ export {
   type WatchQuery,
 } from './ops/watch.js';
 export { coarsenTags, isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
+export { type Endpoint, endpointOf, formatAddress, splitAddress } from './text/address.js';
 export { misspelledOption } from './text/nearest.js';
 export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';

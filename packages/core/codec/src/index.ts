@@ -589,13 +589,15 @@ export {
   TRACEPARENT_BYTES,
   type TraceContext,
 } from './session/traceparent.js';
+export { endpointOf, formatAddress, splitAddress } from './text/address.js';
+export { durationText } from './text/duration-text.js';
 export { didYouMean, misspelledOption } from './text/nearest.js';
 export { quantity } from './text/quantity.js';
 export { quoted } from './text/quoted.js';
 export { quotedBytes } from './text/quoted-bytes.js';
 export { isPrintable, printable, redactAddress, redactSecrets } from './text/safe-text.js';
 export { decodeCaPem, decodePem, decodeText, lineAt, TextInputError } from './text/text-input.js';
-export { checkJson, checkYamlDepth, decodeYaml, yamlError } from './text/text-syntax.js';
+export { checkYamlDepth, parseJson, yamlError } from './text/text-syntax.js';
 export type {
   BatchEnvelope,
   ClientHello,

@@ -1,6 +1,5 @@
 /** Reads a configuration file, YAML or JSON, as one source of option values. */
-import { decodeYaml, TextInputError } from '@cashe/codec';
-import { Lexer } from 'yaml';
+import { TextInputError } from '@cashe/codec';
 import { readTextFile } from '../system/text-file.js';
 import { ConfigError } from './errors.js';
 import { isMinicache, minicacheSource } from './legacy/minicache-file.js';
@@ -24,7 +23,7 @@ export function readConfigFile(file: string): Source {
 
 export function readConfigText(file: string): string {
   try {
-    return readTextFile(file, configBytesMax, (bytes) => decodeYaml(bytes, { Lexer }));
+    return readTextFile(file, configBytesMax);
   } catch (error) {
     if (!(error instanceof TextInputError)) throw error;
     const { line, message } = error;

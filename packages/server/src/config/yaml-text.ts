@@ -1,8 +1,8 @@
 /** Reads and writes the YAML, or JSON, of configuration files, variables and access policies. */
 import {
-  checkJson,
   checkYamlDepth,
   isPrintable,
+  parseJson,
   printable,
   TextInputError,
   yamlError,
@@ -35,7 +35,7 @@ export function parseYaml(
   const text = content.replaceAll(/\r(?!\n)/g, '\n');
   const isJson = /\.json$/i.test(file);
   const fatal =
-    (isJson ? errorOf(() => checkJson(text)) : undefined) ??
+    (isJson ? errorOf(() => parseJson(text)) : undefined) ??
     errorOf(() => checkYamlDepth(text, { Lexer, Parser }));
   if (fatal !== undefined) return { document: new Document(), errors: [fatal] };
   const document = parseDocument(text, { lineCounter, prettyErrors: false });

@@ -1,5 +1,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
-import { redactAddress } from '@cashe/codec';
+import { formatAddress, redactAddress, splitAddress } from '@cashe/codec';
+
+export { formatAddress };
 
 export interface HostPort {
   /**
@@ -40,18 +42,17 @@ export function parseAddress(text: string, use: AddressUse): ParsedAddress {
   if (redacted !== text) {
     return reject(`${JSON.stringify(redacted)} is not an address: credentials do not belong in it`);
   }
-  const match = /^(?:\[([^\]]*)\]|([^:[\]]*)):([0-9]+)$/.exec(text);
-  if (match === null) return reject(malformed(text));
-  const bracketed = match[1];
-  const host = bracketed ?? match[2] ?? '';
-  const port = Number(match[3]);
+  const parts = splitAddress(text);
+  if (parts === undefined) return reject(malformed(text));
+  const { host, port } = parts;
+  const isBracketed = text.startsWith('[');
   if (port > 65535 || (port === 0 && use !== 'listen')) {
-    return reject(`port ${match[3]} is out of range`);
+    return reject(`port ${port} is out of range`);
   }
-  if (bracketed !== undefined && !isIPv6(bracketed)) {
-    return reject(`${JSON.stringify(bracketed)} is not an IPv6 address`);
+  if (isBracketed && !isIPv6(host)) {
+    return reject(`${JSON.stringify(host)} is not an IPv6 address`);
   }
-  if (bracketed === undefined && host !== '' && !isHostName(host)) {
+  if (!isBracketed && host !== '' && !isHostName(host)) {
     return reject(`${JSON.stringify(host)} is not a host name or IP address`);
   }
   if (use === 'advertise' && (host === '' || isUnspecified(host))) {
@@ -74,10 +75,6 @@ function isHostName(host: string): boolean {
   const labels = host.replace(/\.$/, '').split('.');
   const looksLikeIpv4 = /^[0-9]+$/.test(labels.at(-1) ?? '');
   return host.length <= 253 && !looksLikeIpv4 && labels.every((one) => label.test(one));
-}
-
-export function formatAddress(host: string, port: number): string {
-  return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 export function addressText({ host, port }: HostPort): string {

@@ -2,6 +2,10 @@
  * Parses PEM certificate revocation lists (RFC 5280, section 5), as written by `openssl ca
  * -gencrl`. OpenSSL's own check during the handshake is not used: it rejects every client once a
  * list is out of date, and it does not cover connections that are already open.
+ *
+ * A running node reloads its lists on the event loop. `X509Crl` of @peculiar/x509 takes more than
+ * ten times as long as the DER reader below, which for thousands of entries exceeds an election
+ * timeout. It also needs `reflect-metadata`, which changes a global of an embedding application.
  */
 import { verify, type X509Certificate } from 'node:crypto';
 import type { Chain } from './certificate-chain.js';

@@ -4,8 +4,8 @@
  */
 import { lookup } from 'node:dns';
 import { connect, isIP } from 'node:net';
+import { endpointOf, formatAddress } from '@cashe/codec';
 import type { ChannelOptions, Client } from '@grpc/grpc-js';
-import { formatAddress, type HostPort } from '../net/address.js';
 import { plainReason } from '../net/plain-reason.js';
 import { KeepaliveClient } from './keepalive-client.js';
 import type { TransportOptions } from './options.js';
@@ -19,15 +19,6 @@ export interface DialTarget {
   readonly host: string;
 }
 
-/** Parses `host:port` or `[ipv6]:port`. Returns undefined for anything else. */
-export function parseAddress(address: string): HostPort | undefined {
-  const match = /^(?:\[([0-9a-fA-F:.]+)\]|([^:[\]]+)):([0-9]{1,5})$/.exec(address);
-  const host = match?.[1] ?? match?.[2];
-  const port = Number(match?.[3]);
-  if (host === undefined || port > 65_535) return undefined;
-  return { host, port };
-}
-
 /**
  * Resolves `address` to one IP address. Successive `attempt` numbers rotate through the host's
  * addresses. The error message omits the address, which the caller adds.
@@ -37,7 +28,7 @@ export function resolveAddress(
   attempt: number,
   done: (error: string | undefined, target: DialTarget | undefined) => void,
 ): void {
-  const parsed = parseAddress(address);
+  const parsed = endpointOf(address);
   if (parsed === undefined) {
     process.nextTick(done, 'the address is not host:port', undefined);
     return;

@@ -1,11 +1,12 @@
 import { createServer } from 'node:net';
+import { endpointOf } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
-import { type DialTarget, parseAddress, probe, resolveAddress } from '../../src/rpc/dial.js';
+import { type DialTarget, probe, resolveAddress } from '../../src/rpc/dial.js';
 
 describe('addresses', () => {
   it.each([
     ['a.b:80', { host: 'a.b', port: 80 }],
-    ['127.0.0.1:0', { host: '127.0.0.1', port: 0 }],
+    ['127.0.0.1:0', undefined],
     ['[::1]:9', { host: '::1', port: 9 }],
     ['::1:9', undefined],
     ['host', undefined],
@@ -13,7 +14,7 @@ describe('addresses', () => {
     ['host:70000', undefined],
     [':1', undefined],
   ])('%s is parsed as host and port, or rejected', (address, expected) => {
-    expect(parseAddress(address)).toEqual(expected);
+    expect(endpointOf(address)).toEqual(expected);
   });
 
   it('resolve to an IP address or to a readable error', async () => {

@@ -1,10 +1,9 @@
 /**
  * `cashe access`: reads, edits and writes the access policy, with optimistic concurrency control.
  */
-import { type AccessPolicy, decodeYaml, isOpenPolicy, validateAccessPolicy } from '@cashe/codec';
+import { type AccessPolicy, decodeText, isOpenPolicy, validateAccessPolicy } from '@cashe/codec';
 import { readTextFile } from '@cashe/server/calls';
 import { newToken, tokenSha256 } from '@cashe/server/operator';
-import { Lexer } from 'yaml';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
 import { withNode } from '../../connection/with-node.js';
@@ -71,12 +70,11 @@ export function accessActions(open: OpenCluster, io: Io): AccessActions {
 const fileBytesMax = 4 * 1024 * 1024;
 
 async function loadPolicy(file: string, io: Io): Promise<PolicyFile> {
-  const decode = (bytes: Uint8Array): string => decodeYaml(bytes, { Lexer });
   if (file !== '-') {
-    return reading(file, () => readPolicy(readTextFile(file, fileBytesMax, decode), file));
+    return reading(file, () => readPolicy(readTextFile(file, fileBytesMax), file));
   }
   const bytes = await readStdin(io, fileBytesMax, exitCodes.usage);
-  return reading('standard input', () => readPolicy(decode(bytes)));
+  return reading('standard input', () => readPolicy(decodeText(bytes)));
 }
 
 /** A file without a revision overwrites the current policy, whatever its revision. */

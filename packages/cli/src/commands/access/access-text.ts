@@ -1,5 +1,5 @@
 /** Reads and writes policy files: the `access` section of a node configuration, plus a revision. */
-import { type AccessPolicy, checkJson, lineAt, TextInputError, yamlError } from '@cashe/codec';
+import { type AccessPolicy, lineAt, parseJson, TextInputError, yamlError } from '@cashe/codec';
 import { parseYaml, printableYaml } from '@cashe/server/config';
 import { type Document, isNode } from 'yaml';
 import { z } from 'zod';
@@ -50,7 +50,7 @@ export function readPolicy(text: string, file = ''): PolicyFile {
     return parsePolicy(text);
   } catch (error) {
     // Any file is parsed as YAML. If that fails for a .json file, report the JSON syntax error.
-    if (/\.json$/i.test(file)) checkJson(text);
+    if (/\.json$/i.test(file)) parseJson(text);
     throw error;
   }
 }

@@ -1,4 +1,5 @@
 /** `cashe split`: starts a split, or shows its plan. */
+import { durationText } from '@cashe/codec';
 import { PlanSplitResponse, type SplitGroupRequest } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
@@ -63,13 +64,4 @@ function planText(plan: PlanSplitResponse): string {
     findings.join('\n'),
   ];
   return `${sections.map((section) => section.trimEnd()).join('\n\n')}\n`;
-}
-
-function durationText(ms: number): string {
-  const minutes = Math.floor(ms / 60_000);
-  if (minutes < 2) return `${Math.floor(ms / 1000)} s`;
-  if (minutes < 120) return `${minutes} minutes`;
-  return minutes < 2880
-    ? `${Math.floor(minutes / 60)} hours`
-    : `${Math.floor(minutes / 1440)} days`;
 }

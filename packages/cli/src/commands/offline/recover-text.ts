@@ -1,4 +1,5 @@
 /** Formats the report, the warnings and the next steps that `cashe recover` prints. */
+import { durationText } from '@cashe/codec';
 import type { RecoveryReport } from '@cashe/server/process';
 import { table } from '../../io/table.js';
 
@@ -11,7 +12,7 @@ export function reportText({ groups, lostGroups, members, ...node }: RecoveryRep
     `${one.lastTerm}`,
     `${one.lastIndex}`,
     one.newestEntry ?? 'never',
-    one.newestEntryAgeMs === undefined ? '' : ageText(one.newestEntryAgeMs),
+    one.newestEntryAgeMs === undefined ? '' : `${durationText(one.newestEntryAgeMs)} ago`,
   ]);
   const head = ['GROUP', 'LOG OF', 'VOTERS', 'COMMITTED', 'LAST TERM', 'LAST', 'NEWEST ENTRY', ''];
   const others = members.map((one) => [one.nodeId, one.clientAddress, one.answer]);
@@ -22,18 +23,6 @@ export function reportText({ groups, lostGroups, members, ...node }: RecoveryRep
     ...(lostGroups.length === 0 ? [] : [table(['MISSING', 'WAS ON'], lost)]),
     ...(others.length === 0 ? [] : [table(['MEMBER', 'CLIENTS', 'STATE'], others)]),
   ].join('\n');
-}
-
-const units = [
-  ['days', 86_400_000],
-  ['hours', 3_600_000],
-  ['minutes', 60_000],
-] as const;
-
-/** Uses the largest unit in which the age is at least 2. */
-function ageText(ageMs: number): string {
-  const [unit, unitMs] = units.find(([, ms]) => ageMs >= 2 * ms) ?? (['seconds', 1_000] as const);
-  return `${Math.floor(ageMs / unitMs)} ${unit} ago`;
 }
 
 /**

@@ -1,3 +1,5 @@
+import { durationText } from '../text/duration-text.js';
+
 /** A step of starting a node, or of bringing a replica up to date. */
 export interface StepProgress {
   readonly group: number;
@@ -15,9 +17,4 @@ export function progressText({ group, step, percent, remainingMs }: StepProgress
   ];
   const what = group === 0 ? step : `${step} in group ${group}`;
   return details.length === 0 ? what : `${what} (${details.join(', ')})`;
-}
-
-function durationText(ms: number): string {
-  const seconds = Math.ceil(ms / 1000);
-  return seconds < 120 ? `${seconds} s` : `${Math.round(seconds / 60)} min`;
 }

@@ -1,9 +1,8 @@
 /**
- * Syntax checks for JSON and YAML input. The parsers' own error messages are not passed on
- * unchanged, because they quote the input, which may hold secrets. Errors from JSON.parse also
- * often lack a position.
+ * Parses JSON input, and checks YAML input. The parsers' own error messages are not passed on
+ * unchanged, because they quote the input, which may hold secrets.
  */
-import { decodeText, fromCodeUnits, lineAt, TextInputError } from './text-input.js';
+import { lineAt, TextInputError } from './text-input.js';
 
 /**
  * Maximum nesting depth, far above what real input needs. It bounds the parsers' memory and stack
@@ -13,8 +12,53 @@ const DEPTH_MAX = 64;
 const tooDeep = `is nested more than ${DEPTH_MAX} levels deep`;
 
 /** Throws TextInputError unless the text is JSON of limited depth. */
-export function checkJson(text: string): void {
-  new JsonChecker(text).check();
+export function parseJson(
+  text: string,
+  revive?: (name: string, value: unknown) => unknown,
+): unknown {
+  checkJsonDepth(text);
+  try {
+    return JSON.parse(text, revive);
+  } catch (error) {
+    if ((error as Error).name !== 'SyntaxError') throw error;
+    throw jsonError((error as Error).message, text);
+  }
+}
+
+/** Deep JSON parses 100 times slower and stalls the event loop, so this runs first. */
+function checkJsonDepth(text: string): void {
+  let depth = 0;
+  for (let at = 0; at < text.length; at += 1) {
+    const char = text[at];
+    if (char === '"') at = endOfString(text, at);
+    else if (char === ']' || char === '}') depth -= 1;
+    else if ((char === '[' || char === '{') && ++depth > DEPTH_MAX) {
+      throw new TextInputError(tooDeep, lineAt(text, at));
+    }
+  }
+}
+
+function endOfString(text: string, start: number): number {
+  for (let at = text.indexOf('"', start + 1); at >= 0; at = text.indexOf('"', at + 1)) {
+    let backslashes = 0;
+    while (text[at - 1 - backslashes] === '\\') backslashes += 1;
+    if (backslashes % 2 === 0) return at;
+  }
+  return text.length;
+}
+
+/** V8's message has either a position, or an excerpt that begins 10 characters before the error. */
+function jsonError(message: string, text: string): TextInputError {
+  if (text.trim() === '') return new TextInputError('is empty: expected JSON');
+  const notJson = (cause: string, at: number): TextInputError =>
+    new TextInputError(`is not JSON: ${cause}`, at < 0 ? undefined : lineAt(text, at));
+  if (message.startsWith('Unexpected end')) return notJson('it ends early', text.trimEnd().length);
+  const hint = ' (JSON has no comments or trailing commas, and needs straight double quotes)';
+  const [, cause, position] = /^([^"]*?)(?: in JSON)? at position (\d+)/.exec(message) ?? [];
+  if (cause) return notJson(cause.startsWith('Expected') ? cause + hint : cause, Number(position));
+  const [, excerpt] = /^Unexpected token '.', \.{3}"(.*)"\.* is not/s.exec(message) ?? [];
+  const at = excerpt === undefined ? -1 : text.indexOf(excerpt) + 10;
+  return notJson(`Unexpected character${hint}`, at);
 }
 
 /** The part of the `yaml` package that this file uses; this package cannot import it. */
@@ -26,32 +70,6 @@ interface YamlLibrary {
     next(token: string): Iterable<unknown>;
   };
 }
-
-/** Like decodeText, but accepts any 8-bit encoding in YAML comments. */
-export function decodeYaml(bytes: Uint8Array, { Lexer }: Pick<YamlLibrary, 'Lexer'>): string {
-  try {
-    return decodeText(bytes);
-  } catch {
-    // Try again with blank comments, so that an error names a line that matters.
-  }
-  const blanked = Uint8Array.from(bytes);
-  let at = bytes[0] === 0xef && bytes[1] === 0xbb && bytes[2] === 0xbf ? 3 : 0;
-  const source = fromCodeUnits(bytes.subarray(at)).replaceAll(/\r(?!\n)/g, '\n');
-  // UTF-16 and binary data are not lexed.
-  if (source.includes('\0')) return decodeText(bytes);
-  let isScalar = false;
-  for (const token of new Lexer().lex(source)) {
-    const isMarker: boolean = !isScalar && LEXER_MARKERS.includes(token);
-    if (!isScalar && token.startsWith('#')) blanked.fill(0x20, at + 1, at + token.length);
-    if (!isMarker) at += token.length;
-    isScalar = isMarker && token === SCALAR_MARKER;
-  }
-  return decodeText(blanked);
-}
-
-/** The lexer announces a scalar with this token. None of its markers is in the source. */
-const SCALAR_MARKER = '\x1f';
-const LEXER_MARKERS: readonly string[] = ['\x02', '\x18', SCALAR_MARKER];
 
 /** Throws TextInputError at the first level of nesting that is over the limit. */
 export function checkYamlDepth(text: string, { Lexer, Parser }: YamlLibrary): void {
@@ -70,102 +88,4 @@ export function yamlError(message: string): string {
     return 'it has more than one document';
   }
   return message.replace(/(?<=[a-z)]): .*$|\n.*$/s, '');
-}
-
-class JsonChecker {
-  readonly #text: string;
-  readonly #literal = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
-  readonly #escape = /\\(?:["\\/bfnrt]|u[0-9a-fA-F]{4})/y;
-  #at = 0;
-
-  constructor(text: string) {
-    this.#text = text;
-  }
-
-  check(): void {
-    if (this.#peek() === '') throw new TextInputError('is empty: expected JSON');
-    this.#value(1);
-    if (this.#peek() !== '') this.#expected('the end after one value');
-  }
-
-  #value(depth: number): void {
-    const first = this.#peek();
-    if (first === '"') this.#string();
-    else if (first === '[') this.#collection(']', depth);
-    else if (first === '{') this.#collection('}', depth);
-    else if (!this.#match(this.#literal)) this.#expected('a value');
-  }
-
-  #collection(end: ']' | '}', depth: number): void {
-    if (depth > DEPTH_MAX) throw new TextInputError(tooDeep, lineAt(this.#text, this.#at));
-    this.#at += 1;
-    if (this.#take(end)) return;
-    for (;;) {
-      if (end === '}') this.#name();
-      this.#value(depth + 1);
-      if (this.#take(end)) return;
-      if (!this.#take(',')) this.#expected(`, or ${end}`);
-      const comma = this.#at - 1;
-      if (this.#peek() === end) this.#fail('trailing commas are not allowed', comma);
-    }
-  }
-
-  #name(): void {
-    if (this.#peek() !== '"') this.#expected('a name in double quotes');
-    this.#string();
-    if (!this.#take(':')) this.#expected('a colon after the name');
-  }
-
-  #string(): void {
-    const start = this.#at;
-    this.#at += 1;
-    for (;;) {
-      const char = this.#text.charAt(this.#at);
-      if (char === '"') break;
-      if (char === '' || char === '\n' || char === '\r') {
-        this.#fail('the string has no closing quote on its line', start);
-      }
-      if (char < ' ') this.#fail('tabs and control characters in a string must be escaped');
-      if (char !== '\\') this.#at += 1;
-      else if (!this.#match(this.#escape)) this.#fail('invalid escape; write a backslash as \\\\');
-    }
-    this.#at += 1;
-  }
-
-  /** Skips whitespace and returns the next character; empty at the end. */
-  #peek(): string {
-    for (; ; this.#at += 1) {
-      const char = this.#text.charAt(this.#at);
-      if (char !== ' ' && char !== '\n' && char !== '\r' && char !== '\t') return char;
-    }
-  }
-
-  #take(char: string): boolean {
-    if (this.#peek() !== char) return false;
-    this.#at += 1;
-    return true;
-  }
-
-  #match(pattern: RegExp): boolean {
-    pattern.lastIndex = this.#at;
-    if (!pattern.test(this.#text)) return false;
-    this.#at = pattern.lastIndex;
-    return true;
-  }
-
-  #expected(what: string): never {
-    const char = this.#peek();
-    if (char === '') this.#fail(`it ends early: expected ${what}`, this.#text.trimEnd().length);
-    if (char === '/' || char === '#') this.#fail('comments are not allowed');
-    if (/['\u2018\u2019\u201c-\u201e]/.test(char))
-      this.#fail('strings need straight double quotes');
-    if (/\s/.test(char)) this.#fail('no-break spaces and other Unicode spaces are not allowed');
-    this.#fail(`expected ${what}`);
-  }
-
-  #fail(error: string, at: number = this.#at): never {
-    const before = this.#text.slice(0, at);
-    const column = at - Math.max(before.lastIndexOf('\n'), before.lastIndexOf('\r'));
-    throw new TextInputError(`is not JSON: ${error} (column ${column})`, lineAt(this.#text, at));
-  }
 }

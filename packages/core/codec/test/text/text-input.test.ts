@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { printable, redactAddress, redactSecrets } from '../../src/text/safe-text.js';
 import { decodePem, decodeText } from '../../src/text/text-input.js';
-import { checkJson } from '../../src/text/text-syntax.js';
+import { parseJson } from '../../src/text/text-syntax.js';
 
 const text = 'a: 1\r\nb: Zürich 😀\n';
 const utf16 = (content) => Buffer.from(content, 'utf16le');
@@ -20,9 +20,7 @@ describe('decodeText', () => {
   it.each([
     ['UTF-8', Buffer.from(text)],
     ['UTF-8 with a BOM', Buffer.from(`\ufeff${text}`)],
-    ['UTF-16LE', utf16(text)],
     ['UTF-16LE with a BOM', utf16(`\ufeff${text}`)],
-    ['UTF-16BE', utf16(text).swap16()],
     ['UTF-16BE with a BOM', utf16(`\ufeff${text}`).swap16()],
   ])('reads %s', (_name, bytes) => {
     expect(decodeText(bytes)).toBe(text);
@@ -35,11 +33,12 @@ describe('decodeText', () => {
   });
 
   it.each([
-    [/line 2, is not UTF-8 .*Latin-1/, Buffer.from(text, 'latin1')],
-    [/is UTF-32/, Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0])],
-    [/is UTF-32/, Buffer.from([0, 0, 0, 0x61])],
-    [/truncated or invalid UTF-16/, utf16(`\ufeff${text}`).subarray(0, -1)],
-    [/is gzip data/, Buffer.from([0x1f, 0x8b, 8, 0])],
+    [/line 2, is not UTF-8 .*Latin-1/, Buffer.from('a: 1\r\nb: Zürich', 'latin1')],
+    [/has a NUL .*UTF-32/, Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0])],
+    [/has a NUL .*without a byte order mark/, utf16(text)],
+    [/has a NUL .*without a byte order mark/, utf16('a: 1').swap16()],
+    [/line 2, is not UTF-8 or UTF-16 .*cut off/, utf16(`\ufeff${text}`).subarray(0, -1)],
+    [/has a NUL .*binary data/, Buffer.from([0x1f, 0x8b, 8, 0])],
     [/line 2, has a NUL/, Buffer.concat([Buffer.from('a: 1\n'), utf16('b: 2')])],
   ])('rejects input that %s', (message, bytes) => {
     expect(errorOf(() => decodeText(bytes))).toMatch(message);
@@ -56,36 +55,36 @@ describe('decodePem', () => {
   });
 });
 
-describe('checkJson', () => {
+describe('parseJson', () => {
   it.each([
     [' \n', 'input is empty'],
-    ['{\n"a": 1,\n}', 'line 2, is not JSON: trailing commas are not allowed (column 7)'],
-    ['{\r// note\r}', 'line 2, is not JSON: comments are not allowed'],
-    ['{\n\n"a": hunter2}', 'line 3, is not JSON: expected a value (column 6)'],
+    ['{\n"a": 1,\n}', 'line 3, is not JSON: Expected double-quoted property name'],
+    ['{\r// note\r}', 'line 2, is not JSON: Expected property name'],
+    [
+      '{"name": "value",\n\n"a": hunter2,\n"other": "value"}',
+      'line 3, is not JSON: Unexpected char',
+    ],
     ['{“a”: 1}', 'straight double quotes'],
-    ['["C:\\dir"]', 'invalid escape'],
-    ['[1,\n2\n', 'line 2, is not JSON: it ends early'],
+    ['["C:\\dir"]', 'Bad escaped character'],
+    ['[1,\n2,\n', 'line 2, is not JSON: it ends early'],
     ['['.repeat(400_000), 'nested more than 64 levels'],
   ])('explains error %#', (json, message) => {
-    expect(errorOf(() => checkJson(json))).toContain(message);
+    expect(errorOf(() => parseJson(json))).toContain(message);
   });
 
-  it('accepts exactly what JSON.parse accepts', () => {
-    const edit = fc.constantFrom('', ...'",:[]{}\\u0-.e \n\t\u00a0');
-    const isJson = (check, json) => {
-      try {
-        check(json);
-        return true;
-      } catch {
-        return false;
-      }
-    };
+  it('counts no brackets inside strings', () => {
+    const list = ['\\', '"', '['.repeat(100)];
+    expect(parseJson(JSON.stringify(list))).toEqual(list);
+    expect(errorOf(() => parseJson(`["\\\\",${'['.repeat(100)}`))).toContain('nested');
+  });
+
+  it('quotes nothing of the input', () => {
+    const json = '{"§§ at position 1": ["§§", 1.5], "a": {"§": null, "b": "§§§§§§§§§§"}}';
+    const edit = fc.constantFrom('', ...'§",:[]{}\\u0-.e\n');
     fc.assert(
-      fc.property(fc.json({ maxDepth: 3 }), fc.nat(), edit, (json, offset, char) => {
-        const at = offset % json.length;
-        for (const one of [json, json.slice(0, at) + char + json.slice(at + 1)]) {
-          expect(isJson(checkJson, one)).toBe(isJson(JSON.parse, one));
-        }
+      fc.property(fc.nat(json.length), edit, (at, char) => {
+        const edited = json.slice(0, at) + char + json.slice(at + 1);
+        expect(errorOf(() => parseJson(edited)) ?? '').not.toContain('§');
       }),
       { numRuns: 1_000 },
     );

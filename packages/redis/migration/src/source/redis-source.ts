@@ -1,4 +1,10 @@
-/** A pipelined RESP2 connection to the Redis from which keys are imported. */
+/**
+ * A pipelined RESP2 connection to the Redis from which keys are imported.
+ *
+ * Neither ioredis nor node-redis can do this job. They buffer a reply of any size, where this
+ * connection stops at a limit. And `--follow` shares its dialing and login for PSYNC, whose reply
+ * is an RDB stream and then commands: that is not RESP, and must be paused and counted in bytes.
+ */
 import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { partsOfError } from '@cashe/client/commands';
@@ -7,6 +13,7 @@ import {
   binaryOfText,
   encodeReply,
   errorTextOf,
+  formatAddress,
   isArrayReply,
   parseReply,
   type Reply,
@@ -153,7 +160,7 @@ export class RedisSource {
 }
 
 export function nameOf({ host, port }: RedisUrl): string {
-  return `Redis at ${host.includes(':') ? `[${host}]` : host}:${port}`;
+  return `Redis at ${formatAddress(host, port)}`;
 }
 
 export function isTransient(error: unknown): error is CommandError {

@@ -1,9 +1,8 @@
 /** Reads and parses request bodies, under a per-body size limit and a shared upload quota. */
-import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { promisify } from 'node:util';
 import { invalidArgument, rejectedCall } from '@cashe/client/handlers';
-import { BATCH_BYTES_TARGET, checkJson, decodeText, TextInputError } from '@cashe/codec';
+import { BATCH_BYTES_TARGET, decodeText, parseJson, TextInputError } from '@cashe/codec';
 import type { Quotas } from '@cashe/host';
 import type { FastifyInstance } from 'fastify';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
@@ -43,7 +42,7 @@ export function acceptJsonBodies(scope: FastifyInstance, options: BodyOptions): 
   scope.removeAllContentTypeParsers();
   scope.addContentTypeParser('application/json', (_request, payload, done) => {
     promisify(readBody)(payload as IncomingMessage, options)
-      .then((body) => (body.length === 0 ? undefined : parseJson(body)))
+      .then((body) => (body.length === 0 ? undefined : parseBody(body)))
       .then((body) => done(null, body), done);
   });
 }
@@ -143,69 +142,12 @@ function readBody(
  * Parses a JSON body in UTF-8 or UTF-16. Invalid bytes are an error, because replacing them could
  * turn a key into a different key.
  */
-export function parseJson(body: Buffer): unknown {
+export function parseBody(body: Buffer): unknown {
   try {
-    // Valid UTF-8 without a zero byte cannot be UTF-16 JSON, so use the faster native decoder.
-    const isPlain = isUtf8(body) && !body.includes(0);
-    const text = isPlain ? new TextDecoder().decode(body) : decodeText(body);
-    if (isDeep(isPlain ? body : Buffer.from(text))) {
-      throw new TextInputError('is nested too deeply');
-    }
-    return parseOrExplain(text);
+    return parseJson(decodeText(body));
   } catch (error) {
     if (!(error instanceof TextInputError)) throw error;
     const { line, message } = error;
     throw invalidArgument(`the body ${message}${line === undefined ? '' : `; see line ${line}`}`);
   }
-}
-
-function parseOrExplain(text: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    checkJson(text);
-    throw error;
-  }
-}
-
-/** Maximum JSON nesting, far above what any valid request needs. */
-const depthMax = 32;
-
-/**
- * Whether the JSON is nested deeper than `depthMax`. Checked before parsing, because such JSON
- * parses 100 times slower and stalls the event loop.
- */
-function isDeep(body: Buffer): boolean {
-  let depth = 0;
-  for (let at = 0; at < body.length; at += 1) {
-    const byte = body[at];
-    if (byte === quote) {
-      at = endOfString(body, at);
-      if (at < 0) return false;
-    } else if (byte === openArray || byte === openObject) {
-      depth += 1;
-      if (depth > depthMax) return true;
-    } else if (byte === closeArray || byte === closeObject) {
-      depth -= 1;
-    }
-  }
-  return false;
-}
-
-const [quote, backslash] = [0x22, 0x5c];
-const [openArray, closeArray, openObject, closeObject] = [0x5b, 0x5d, 0x7b, 0x7d];
-
-/** Returns the index of the closing quote of the string at `start`, or -1 if there is none. */
-function endOfString(body: Buffer, start: number): number {
-  let at = start;
-  do {
-    at = body.indexOf(quote, at + 1);
-  } while (at >= 0 && isEscaped(body, at));
-  return at;
-}
-
-function isEscaped(body: Buffer, at: number): boolean {
-  let count = 0;
-  while (body[at - 1 - count] === backslash) count += 1;
-  return count % 2 === 1;
 }

@@ -136,7 +136,7 @@ describe('an invalid batch', () => {
       'UTF-8',
     ],
     ['{"ops":[{"op":"get","key":"k","__proto__":{}}]}', 'application/json', 400, 'unknown field'],
-    [`{"ops":${'['.repeat(1_000_000)}`, 'application/json', 400, 'nested too deeply'],
+    [`{"ops":${'['.repeat(1_000_000)}`, 'application/json', 400, 'nested more than 64'],
     [`["${'['.repeat(100)}\\"[", ${'['.repeat(20)}`, 'application/json', 400, 'not JSON'],
     ['{"ops":[]}', 'text/plain', 415, 'must be application/json'],
     [`{"ops":[],"x":"${'x'.repeat(2 * 1024 * 1024)}"}`, 'application/json', 413, 'more than'],

@@ -4,12 +4,12 @@ import { invalidArgument, readOf, writtenOf } from '@cashe/client/handlers';
 import { opFor } from '@cashe/codec';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { CallContext } from '../../shared/dispatcher.js';
-import { parseJson } from '../body.js';
+import { parseBody } from '../body.js';
 import { rejectedByHttp } from '../status.js';
 
 /** Parses the body, which must be a JSON object. */
 export function bodyOf(request: FastifyRequest): Readonly<Record<string, unknown>> {
-  const body = parseJson(request.body as Buffer);
+  const body = parseBody(request.body as Buffer);
   if (typeof body === 'object' && body !== null && !Array.isArray(body)) {
     return body as Readonly<Record<string, unknown>>;
   }
