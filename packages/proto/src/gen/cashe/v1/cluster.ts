@@ -1045,10 +1045,7 @@ export interface NodeOverview {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
-  /**
-   * The node responds, but its release is too old to report. Its measurements are 0, and `ready`
-   * is false.
-   */
+  /** Always false. */
   outdated: boolean;
   /** Absent if the node did not report. */
   resources?: NodeResources | undefined;

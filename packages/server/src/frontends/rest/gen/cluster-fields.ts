@@ -275,7 +275,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"opsPerSecond","jsonName":"ops_per_second","kind":"uint64","description":"Ops and commands that its replicas served in the last second."},
     {"name":"version","jsonName":"version","kind":"string","description":"Version of the software."},
     {"name":"uptimeMs","jsonName":"uptime_ms","kind":"uint64"},
-    {"name":"outdated","jsonName":"outdated","kind":"bool","description":"The node responds, but its release is too old to report. Its measurements are 0, and `ready` is false."},
+    {"name":"outdated","jsonName":"outdated","kind":"bool","description":"Always false."},
     {"name":"resources","jsonName":"resources","kind":"message","type":"NodeResources","isOptional":true,"description":"Absent if the node did not report."},
   ],
   ShardOverview: [
