@@ -8,7 +8,7 @@ import type { SubmittedOp } from '../core/calls/op-call.js';
 
 /** What a write affects: one key, all keys with a prefix, or all keys with a tag. */
 export type WriteScope = 'key' | 'prefix' | 'tag';
-export type WriteListener = (scope: WriteScope, name: string) => void;
+type WriteListener = (scope: WriteScope, name: string) => void;
 
 export class OwnWrites {
   /** Called before and after a write that may use keys which it does not name, such as a script. */
@@ -48,8 +48,8 @@ export class OwnWrites {
   }
 
   /**
-   * Reports writes that keep no order with the client's reads. A load or a near cache may get an old
-   * value at any time until they have settled, so they are then reported once more.
+   * Reports writes that keep no order with the client's reads. A load or a near cache may get an
+   * old value at any time until they have settled, so they are then reported once more.
    */
   async around<T>(ops: readonly SubmittedOp[], write: () => Promise<T>): Promise<T> {
     const report = (): void => {
