@@ -1,7 +1,7 @@
 /**
- * The only platform APIs that the pure packages use: TextDecoder, and the deterministic functions of
- * Node's Buffer, which are several times as fast as JavaScript loops. Buffer's methods accept any
- * Uint8Array as `this`.
+ * The only platform APIs that the pure packages use: TextDecoder, and the deterministic functions
+ * of Node's Buffer, which are several times as fast as JavaScript loops. Buffer's methods accept
+ * any Uint8Array as `this`.
  */
 interface NativeBuffer {
   allocUnsafe(bytes: number): Uint8Array;
