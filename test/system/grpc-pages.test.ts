@@ -120,6 +120,7 @@ describe('on the cluster of npm start', () => {
     [START, 'Call it from TypeScript'],
     [GUIDE, 'TypeScript'],
     [GUIDE, 'Handle errors'],
+    [GUIDE, 'Pages'],
   ])('the program of %s, "%s", prints what the page shows', async (page, title) => {
     const [code, output] = section(page, title).blocks;
     expect(await runProgram(code)).toBe(output);
