@@ -29,6 +29,12 @@ it('a snapshot keeps the groups and a change in progress', () => {
   }
 });
 
+it('skips to the revision that a change of release 0.5.0 names', () => {
+  const driver = shard(home, 'job:*');
+  change(driver, { revisionMin: 1000 });
+  expect(driver.machine.revision).toBe(1000);
+});
+
 it('keys that change during a recount are counted once', () => {
   const driver = new Driver();
   const { slotCounts } = driver.machine.engine;
