@@ -5,7 +5,6 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text as textOf } from 'node:stream/consumers';
-import { connect } from '@cashe/client';
 import { startNode } from '@cashe/server';
 import type { RunningNode } from '@cashe/server/config';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';

@@ -3,7 +3,7 @@
 import { type ClientHttp2Session, connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
-import { type Endpoint } from '@cashe/codec/api';
+import type { Endpoint } from '@cashe/codec/api';
 import { realTimers } from '../core/real-timers.js';
 import type { Time } from '../platform/time.js';
 import type { AddressOrder } from './address-order.js';
