@@ -58,7 +58,7 @@ export const timeLeft: Conversion<number | null | undefined> = {
   read: (_key, { found, ttlMs = null }) => (found ? ttlMs : undefined),
 };
 
-/** Extracts the key's revision from the result of a `ttl` op. Servers before 0.2.0 report 0. */
+/** Extracts the key's revision from the result of a `ttl` op. */
 export const revisionIfFound: Conversion<number | undefined> = {
   written: mismatch,
   read: (_key, { found, revision }) => (found ? revision : undefined),

@@ -24,7 +24,7 @@ export function addingTags<V>(
     read: (key, result) => {
       const entry = plain.read(key, result);
       if (entry === undefined || result.near === undefined) return entry;
-      // Release 0.9.0 returns the stale period as a tag.
+      // A cluster below log format 23 returns the stale period as a tag.
       const tags = withoutStalePeriod(decodeNearState(result.near).tags);
       return { ...entry, tags: tags.filter((tag) => tag !== HIDDEN_TAG) };
     },

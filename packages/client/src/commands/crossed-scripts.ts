@@ -23,7 +23,7 @@ export class CrossedScripts {
     since: number,
     result: Uint8Array,
   ): Uint8Array | undefined {
-    const isCrossing = hasCrossing(result, unit);
+    const isCrossing = hasCrossing(result);
     if (hasReply(result) && !isCrossing) return undefined;
     const name = `${slot} ${unit.commands[0]![1]}`;
     if (isCrossing) {

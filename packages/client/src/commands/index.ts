@@ -31,7 +31,6 @@ export { commandTable } from './gen/table.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
 export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';
 export { awaitApplied } from './routing/across-shards.js';
-export { crossingOf } from './routing/crossing.js';
 export { runAcrossShards, runUnit, spansShards } from './routing/driver.js';
 export { KnownOwners } from './routing/known-owners.js';
 export { scriptWritesOf } from './routing/script-error.js';

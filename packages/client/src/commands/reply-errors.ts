@@ -10,7 +10,7 @@ const codes: ReadonlyMap<string, CasheErrorCode> = new Map([
 ]);
 /**
  * The server's own errors for a script that it has not run, or has rolled back. They matter only
- * without `ScriptWrites`: if a shard rejected a span, or a member runs a release before 0.7.0.
+ * without `ScriptWrites`, that is, if a shard rejected a span.
  */
 const rolledBack =
   /^((NOSCRIPT|CROSSSLOT|OOM|TRYAGAIN the key is joining) |ERR Function not found$)/;

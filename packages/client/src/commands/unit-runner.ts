@@ -32,7 +32,6 @@ import type { OwnWrites } from '../recipes/own-writes.js';
 import { CommandCaller, type Deadline, type Order } from './command-caller.js';
 import { infoOf } from './command-info.js';
 import { CrossedScripts } from './crossed-scripts.js';
-import { lacksCoordinator } from './routing/across-shards.js';
 import { runUnit } from './routing/driver.js';
 import { JoinedWrites } from './routing/joined-writes.js';
 import { KnownOwners } from './routing/known-owners.js';
@@ -276,7 +275,7 @@ export class UnitRunner {
   }
 
   #submit(op: Op, order: Order, run: Run): Promise<Uint8Array> {
-    const { continues, deadline, options, places, trace, unit } = run;
+    const { continues, deadline, options, places, trace } = run;
     const { signal, attempt } = options;
     const { core } = this.#ports;
     let unwatch: (() => void) | undefined;
@@ -286,7 +285,7 @@ export class UnitRunner {
       const received = (result: Uint8Array = new Uint8Array(0)): void => {
         const bytes = run.substitute ?? result;
         run.substitute = undefined;
-        const isCrossing = hasCrossing(bytes, unit);
+        const isCrossing = hasCrossing(bytes);
         // The op succeeded even if its command did not run. The core orders calls by what has run.
         if (isCrossing || !hasReply(bytes)) call.outcome = 'notCommitted';
         const hasMore =
@@ -298,7 +297,7 @@ export class UnitRunner {
       const failed = (error: CasheError): void => {
         const { code, message, outcome } = error;
         const fallsBack =
-          op.key === COORDINATOR_KEY && (lacksCoordinator(error) || code === 'TOO_LARGE');
+          op.key === COORDINATOR_KEY && code === 'TOO_LARGE';
         if (fallsBack && order.place === undefined) places.push(core.keepPlace(call));
         // Drop the original error's `key`, which is a made-up key that only routes the op.
         reject(new CasheError(code, message, { outcome }));

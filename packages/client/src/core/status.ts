@@ -60,10 +60,7 @@ export interface ClusterTopology {
   readonly leaders: readonly LeaderStatus[];
   /** Sorted by group, then by node. */
   readonly replicas: readonly ReplicaStatus[];
-  /**
-   * Covers all 1,024 slots in order, and changes when a split ends. Empty if the node runs an older
-   * release.
-   */
+  /** Covers all 1,024 slots in order, and changes when a split ends. */
   readonly slots: readonly SlotRange[];
 }
 

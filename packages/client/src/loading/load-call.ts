@@ -168,7 +168,7 @@ export class LoadCall<T> implements Reading {
     } else {
       this.#hasRejected = true;
       if (found.token !== undefined) return outdated(found);
-      // A node of 0.10.0 may give no token even so.
+      // Only one further read asks for a token, because the cluster may give none.
       if (!hasAskedForToken) return this.#read(key, policy, mayRemove);
     }
     // If another version of the application has written the key again, nothing is stored.

@@ -459,7 +459,7 @@ export interface SetResult<V = unknown> {
 
 /** A value with its metadata. */
 export interface TagsOption {
-  /** Also returns the entry's tags. It needs servers of 0.9.0 or later, and no stale read. */
+  /** Also returns the entry's tags. A stale read cannot return them. */
   readonly withTags?: boolean | undefined;
 }
 

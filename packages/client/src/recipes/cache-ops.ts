@@ -1,4 +1,4 @@
-/** Sends the ops of `getOrSet` and near caches, or plain reads to a release that lacks them. */
+/** Sends the ops of `getOrSet` and near caches. */
 import {
   type CacheRead,
   cacheGet,
@@ -11,7 +11,6 @@ import {
   nearSync,
   needsRoomForStalePeriod,
   type Op,
-  opFor,
   tagged,
   withAssumedStalePeriod,
   withStalePeriod,
@@ -20,10 +19,8 @@ import type { CallPolicy, Conversion } from '../api/callers.js';
 import type { Calls } from '../api/calls.js';
 import { conversions, mismatch } from '../api/conversions.js';
 import { setOp, withWriteOptions } from '../api/set-entries.js';
-import { isRejected } from '../core/error.js';
 import { optionTables } from '../options/known-options.js';
 import type { Entry, SetOptions, SetResult } from '../options/options.js';
-import type { Time } from '../platform/time.js';
 
 export interface Lookup<V = Uint8Array> {
   readonly entry: Entry<V> | undefined;
@@ -43,9 +40,6 @@ export interface Lookup<V = Uint8Array> {
   /** The stale period that the entry was stored with. */
   readonly graceMs?: number | undefined;
 }
-
-/** After a node has rejected the fields of a read, they are left out for this long. */
-const OLD_RELEASE_MS = 1_000;
 
 /** The size of a `set` in addition to its key and value. */
 const OP_BYTES = 256;
@@ -69,9 +63,7 @@ const lookup: Conversion<Lookup> = {
 
 export class CacheOps {
   readonly #calls: Calls;
-  readonly #time: Time;
   readonly #closed = new AbortController();
-  #oldUntilMs = Number.NEGATIVE_INFINITY;
   /** Whether the latest read with a token came from a cluster with log format 23. */
   #hasLateTags = false;
   readonly #lookup: Conversion<Lookup> = {
@@ -82,26 +74,19 @@ export class CacheOps {
     },
   };
 
-  constructor(calls: Calls, time: Time) {
+  constructor(calls: Calls) {
     this.#calls = calls;
-    this.#time = time;
   }
 
   read(key: string, query: CacheRead, policy: CallPolicy, signal?: AbortSignal): Promise<Lookup> {
-    const send = (op: Op): Promise<Lookup> =>
-      this.#calls.read(op, this.#lookup, policy, signal, optionTables.getEntry.name);
-    if (this.#time.nowMs() < this.#oldUntilMs) return send(opFor.get(key));
     const { confirm, load, near, staleWithinMs, tags } = query;
     const op = cacheGet(key, { load, tags, staleWithinMs, near, confirm, exact: true });
-    return send(op).catch((error: unknown) => {
-      this.#requireOldRelease(error);
-      return send(opFor.get(key));
-    });
+    return this.#calls.read(op, this.#lookup, policy, signal, optionTables.getEntry.name);
   }
 
   /**
    * Whether a store with this token and these tags would be accepted now. It is false once a loaded
-   * value has been stored, and on a leader whose release cannot tell.
+   * value has been stored, and in a cluster below log format 23.
    */
   async confirm(
     key: string,
@@ -115,13 +100,8 @@ export class CacheOps {
 
   readonly sync = async (routingKey: string, sync: NearSync): Promise<NearState | undefined> => {
     const policy = this.#calls.policy({ failOpen: false }, undefined, optionTables.has);
-    try {
-      const op = nearSync(routingKey, sync);
-      return (await this.#calls.read(op, lookup, policy, this.#closed.signal)).near;
-    } catch (error) {
-      this.#requireOldRelease(error);
-      return undefined;
-    }
+    const op = nearSync(routingKey, sync);
+    return (await this.#calls.read(op, lookup, policy, this.#closed.signal)).near;
   };
 
   /** `graceMs` is recorded as the entry's stale period, and must be part of its TTL. */
@@ -162,11 +142,5 @@ export class CacheOps {
   /** Cancels the syncs, which would keep a closing client waiting for a shard that is down. */
   close(): void {
     this.#closed.abort();
-  }
-
-  #requireOldRelease(error: unknown): void {
-    const isUnknownField = /does not know field|unknown field/.test(String(error));
-    if (!isUnknownField || !isRejected(error, 'INVALID_ARGUMENT')) throw error;
-    this.#oldUntilMs = this.#time.nowMs() + OLD_RELEASE_MS;
   }
 }

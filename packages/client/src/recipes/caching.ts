@@ -63,7 +63,7 @@ export class Caching {
     this.calls = calls;
     this.time = time;
     this.ownWrites = parts.ownWrites;
-    this.ops = new CacheOps(calls, time);
+    this.ops = new CacheOps(calls);
     this.loadTokens = new LoadTokens(calls, this.ops);
     this.scopes = new Scopes(time);
     this.loads = new Loads(locks, waitQueues, this.scopes);

@@ -117,18 +117,10 @@ export async function tryToAcquire(
 ): Promise<Lock | undefined> {
   const { owner, tags, time, ttlMs } = claim;
   const sentMs = time.nowMs();
-  const write = (isFlagged: boolean): Promise<SetResult> => {
-    const timeoutMs = Math.max(1, deadlineMs - time.nowMs());
-    return client.set(key, owner, {
-      timeoutMs,
-      signal,
-      ttlMs,
-      tags,
-      ifAbsent: true,
-      [lockFlag]: isFlagged,
-    });
-  };
-  const written = await withFallback(write, isLockFlagUnsupported).catch((error: unknown) => {
+  const timeoutMs = Math.max(1, deadlineMs - sentMs);
+  // The lock flag protects the key from eviction.
+  const options = { timeoutMs, signal, ttlMs, tags, ifAbsent: true, [lockFlag]: true };
+  const written = await client.set(key, owner, options).catch((error: unknown) => {
     if (!(error instanceof CasheError)) throw error;
     const isUnknown = error.outcome === 'unknown';
     // The write may have acquired the lock, so release it in the background. The release first
@@ -148,39 +140,12 @@ export async function tryToAcquire(
   return written?.applied ? new HeldLock(client, { key, ...claim }, written, sentMs) : undefined;
 }
 
-type LockWrite = SetResult & { readonly isFlagged: boolean };
-
-/**
- * Writes the key with the lock flag, which protects it from eviction, and retries without the flag
- * if `needsFallback` accepts the error. Every renewal tries the flag again, so a lock becomes
- * protected soon after the cluster is upgraded.
- */
-async function withFallback(
-  write: (isFlagged: boolean) => Promise<SetResult>,
-  needsFallback: (error: unknown) => boolean,
-): Promise<LockWrite> {
-  try {
-    return { ...(await write(true)), isFlagged: true };
-  } catch (error) {
-    if (!needsFallback(error)) throw error;
-    return { ...(await write(false)), isFlagged: false };
-  }
-}
-
 /** Whether a lock's write was rejected because the shard has reached its limit on locks. */
 export function isLockQuotaError(error: unknown): error is CasheError {
   if (!(error instanceof CasheError)) return false;
   return Object.values(lockQuotaErrors).some(
     (text) => error.message === `RESOURCE_EXHAUSTED: ${text}`,
   );
-}
-
-/**
- * Whether a node may run a release that cannot mark keys as locks. A write that is invalid for
- * another reason is rejected without the flag too.
- */
-function isLockFlagUnsupported(error: unknown): boolean {
-  return isRejected(error, 'INVALID_ARGUMENT');
 }
 
 /** Deletes the key if this owner holds the lock. */
@@ -203,7 +168,6 @@ class HeldLock implements Lock {
   readonly #lost: AbortController = new AbortController();
   /** The revision of this holder's last acknowledged write. */
   #revision: number;
-  #isFlagged: boolean;
   /** A conditional touch needs read permission, which a holder may lack. */
   #mayTouch = true;
   #cancelExpiry: (() => void) | undefined;
@@ -219,7 +183,7 @@ class HeldLock implements Lock {
   constructor(
     client: LockClient,
     claim: Claim & { readonly key: string },
-    { isFlagged, revision }: LockWrite,
+    { revision }: SetResult,
     sentMs: number,
   ) {
     this.key = claim.key;
@@ -227,7 +191,6 @@ class HeldLock implements Lock {
     this.#client = client;
     this.#claim = claim;
     this.#clusterId = client.status?.().clusterId;
-    this.#isFlagged = isFlagged;
     this.#revision = revision;
     this.#stopMonitoring = client.monitor?.add(this.key, (seen) => this.#onRevision(seen));
     this.#hold(revision, sentMs);
@@ -342,8 +305,7 @@ class HeldLock implements Lock {
   async #restartTtl(timeoutMs: number): Promise<number | undefined> {
     const { owner, tags, ttlMs } = this.#claim;
     const ifRevision = this.#revision;
-    // Only a rewrite can add the lock flag.
-    if (this.#isFlagged && this.#mayTouch && this.#client.touchIf !== undefined) {
+    if (this.#mayTouch && this.#client.touchIf !== undefined) {
       try {
         const isTouched = await this.#client.touchIf(this.key, ifRevision, ttlMs, timeoutMs);
         return isTouched ? ifRevision : undefined;
@@ -352,18 +314,9 @@ class HeldLock implements Lock {
         this.#mayTouch = false;
       }
     }
-    const options = { ttlMs, timeoutMs, tags, ifRevision };
-    const { applied, isFlagged, revision } = await withFallback(
-      (flag) => this.#client.set(this.key, owner, { ...options, [lockFlag]: flag }),
-      // A renewal can exceed the shard's limit on locks only if the key does not count as a lock
-      // yet, because it was written before the cluster supported the lock flag.
-      (error) =>
-        isLockFlagUnsupported(error) ||
-        (!this.#isFlagged && isRejected(error, 'RESOURCE_EXHAUSTED')),
-    );
-    if (!applied) return undefined;
-    this.#isFlagged = isFlagged;
-    return revision;
+    const options = { ttlMs, timeoutMs, tags, ifRevision, [lockFlag]: true };
+    const { applied, revision } = await this.#client.set(this.key, owner, options);
+    return applied ? revision : undefined;
   }
 
   #end(why: string): void {

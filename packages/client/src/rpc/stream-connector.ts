@@ -16,8 +16,7 @@ interface StreamMethod<Query, Part> {
 
 interface StreamHandler<Part> {
   onPart(part: Part): void;
-  /** `unsupportedAt` is the node's address if its release lacks the method. */
-  onEnded(failure: LinkFailure, unsupportedAt?: string): void;
+  onEnded(failure: LinkFailure): void;
 }
 
 export const watchMethod: StreamMethod<WatchQuery, WatchPart> = {
@@ -73,12 +72,11 @@ export class StreamConnector<Query, Part> {
       if (isOver) return;
       close(true);
       const { cause } = error;
-      const isUnsupported = cause instanceof RpcError && cause.status === 'UNIMPLEMENTED';
       const isRejection =
-        cause instanceof RpcError && !(cause instanceof RouteError) && !isUnsupported;
+        cause instanceof RpcError && !(cause instanceof RouteError);
       const code = isRejection ? codeOf(cause) : 'UNAVAILABLE';
       const { message } = cause instanceof RpcError ? cause : error;
-      handler.onEnded({ code, message }, isUnsupported ? node.endpoint : undefined);
+      handler.onEnded({ code, message });
     });
     const pause = (): void => {
       isPaused = true;

@@ -4,7 +4,6 @@
  */
 import { Backoff } from '../core/connections/backoff.js';
 import { CasheError, type CasheErrorCode, type Core } from '../core/index.js';
-import { invalid } from '../core/option-check.js';
 import type { LinkFailure } from '../core/ports.js';
 import { type Time, watchSignal } from '../platform/time.js';
 import { type Gap, Inbox, type MessageEvent } from './inbox.js';
@@ -32,8 +31,8 @@ export interface SubscriptionPart {
 
 export interface SubscriptionHandler {
   onPart(part: SubscriptionPart): void;
-  /** Not called after `close`. `unsupportedAt` is the address of a node that lacks the method. */
-  onEnded(failure: LinkFailure, unsupportedAt?: string): void;
+  /** Not called after `close`. */
+  onEnded(failure: LinkFailure): void;
 }
 
 export interface SubscriptionStream {
@@ -76,8 +75,6 @@ const RECONNECT_MS_MAX = 2_000;
  */
 const CONFIRMATION_CHECKS_MAX = 3;
 const CHECK_MS = 2_500;
-/** A client needs a moment to discover the other nodes, of which some may be newer. */
-const UNSUPPORTED_ATTEMPTS_MIN = 4;
 /** The memory charged for a waiting message in addition to its strings. */
 const MESSAGE_OVERHEAD_BYTES = 160;
 
@@ -166,7 +163,6 @@ class ChannelSubscription<Event extends MessageEvent> implements OpenSubscriptio
   #checks = 0;
   #rejections = 0;
   /** For each attempt that met a release without subscriptions, the node's address. */
-  readonly #unsupported: string[] = [];
   #isOver = false;
 
   constructor(query: SubscriptionQuery, convert: ConvertMessage<Event>, owner: SubscriptionOwner) {
@@ -215,7 +211,7 @@ class ChannelSubscription<Event extends MessageEvent> implements OpenSubscriptio
     this.#checks = 0;
     this.#stream = connector.open(nextAddress, query, {
       onPart: (part) => this.#onPart(part),
-      onEnded: (failure, unsupportedAt) => this.#onLost(failure, unsupportedAt),
+      onEnded: (failure) => this.#onLost(failure),
     });
   }
 
@@ -244,32 +240,17 @@ class ChannelSubscription<Event extends MessageEvent> implements OpenSubscriptio
     this.#settle = undefined;
   }
 
-  #onLost({ code, message }: LinkFailure, unsupportedAt?: string): void {
+  #onLost({ code, message }: LinkFailure): void {
     if (this.#isOver) return;
     this.#stream = undefined;
     this.#rejections = repeated.has(code) ? this.#rejections + 1 : 0;
     if (lasting.has(code) || this.#rejections > 1) {
       this.end(new CasheError(code, message, { outcome: 'notCommitted' }));
-    } else if (unsupportedAt !== undefined && this.#isUnsupportedEverywhere(unsupportedAt)) {
-      const cause = `the server at ${unsupportedAt} is too old for subscriptions`;
-      this.end(invalid(`${cause}: upgrade the cluster`));
     } else {
       if (this.#cancelCheck === undefined) this.#scheduleCheck();
       const delayMs = this.#backoff.nextMs();
       this.#cancelReconnect = this.#owner.time.after(delayMs, () => this.#connectWhenReady());
     }
-  }
-
-  /** During a rolling upgrade some node may support subscriptions, or will do so again. */
-  #isUnsupportedEverywhere(address: string): boolean {
-    if (this.#settle === undefined) return false;
-    const tried = this.#unsupported;
-    tried.push(address);
-    const reachable = this.#owner.core.status().nodes.filter(({ state }) => state === 'ready');
-    return (
-      tried.length >= UNSUPPORTED_ATTEMPTS_MIN &&
-      reachable.every((node) => tried.includes(node.address))
-    );
   }
 
   #scheduleCheck(): void {

@@ -1,4 +1,3 @@
-import { errorReply } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { mgetAcross } from '../support/driver.js';
 
@@ -8,14 +7,11 @@ import { mgetAcross } from '../support/driver.js';
  */
 function read(passes, known = []) {
   let count = 0;
-  const run = async ({ commands, isTransaction }, slot) => {
-    if (!isTransaction) return ['plain'];
+  const run = async ({ commands }, slot) => {
     const pass = count++ >> 1;
-    const stamp = passes[pass]?.split(', ')[slot].split(' ');
-    if (stamp?.[0] === 'none') return null;
-    if (stamp !== undefined) return [stamp, commands[1].slice(1).map(() => pass)];
-    const cause = "ERR unknown command 'cashe.stamp', with args beginning with: ";
-    return errorReply(`EXECABORT Transaction discarded because of: ${cause}`);
+    const stamp = passes[pass].split(', ')[slot].split(' ');
+    if (stamp[0] === 'none') return null;
+    return [stamp, commands[1].slice(1).map(() => pass)];
   };
   return mgetAcross(['a', 'b'], run, known);
 }
@@ -49,8 +45,4 @@ it('runs as a transaction if a leader never keeps its versions', async () => {
 it('does not wait for versions from the meta group, which has none', async () => {
   const conflicts = ['0 1 1 1.1, 2 1 0 ', '0 2 2 1.2, 2 1 0 '];
   expect(await read([...conflicts, ...VERSIONS])).toBe('coordinated');
-});
-
-it('reads without stamps from an older release', async () => {
-  expect(await read([])).toEqual(['plain', 'plain']);
 });

@@ -50,13 +50,9 @@ class Run {
   readonly #requests: Request<'read' | 'write'>[][] = GROUPS.map(() => []);
   readonly #responses: SessionResponse[] = [];
   readonly #commands;
-  /** Otherwise the meta group has an older release, and MSET runs once per shard. */
-  readonly #coordinates: boolean;
 
   constructor(seed: number) {
     this.#random = new SeededRandom(seed);
-    this.#coordinates = seed % 2 === 0;
-    if (seed % 4 === 1) for (const map of this.#maps) map[slotOfKey(COORDINATOR_KEY)] = 1;
     this.#node.hello = { ...this.#node.hello, acceptsMixedBatches: seed % 3 > 0 };
     this.#node.onRequest = (request, link) => {
       if (request.kind === 'read' || request.kind === 'write') {
@@ -178,12 +174,13 @@ class Run {
         return isMixed ? { ...exception, result } : exception;
       }
       const isSkipped = skipped.skips(request) || this.#random.below(4) === 0;
-      const ownsAll = this.#coordinates && key === COORDINATOR_KEY;
+      const ownsAll = key === COORDINATOR_KEY;
       const replies = isSkipped ? [] : [encodeReply(this.#evaluate(group, request, ownsAll), 3)];
       const hasForeignKey = replies[0]?.startsWith('-CROSSSLOT') === true;
       skipped.evaluated(request, { replies, hasForeignKey }, endsAfterFlush);
       hasEnded = isMixed && (isSkipped || hasForeignKey);
-      const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts: [] }));
+      const crossing = hasForeignKey ? { shard: group, bounds: [] } : undefined;
+      const result = bytesOfBinary(encodeCommandResult({ replies, missingScripts: [], crossing }));
       return { ...exception, result };
     });
     const done = { code: Code.OK, outcome: Outcome.COMMITTED, message: '', firstRevision: 1 };

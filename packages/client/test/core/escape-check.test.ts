@@ -5,7 +5,6 @@ import {
   decodeCommandResult,
   encodeCommandResult,
   encodeReply,
-  errorReply,
   type Reply,
   RoutingKeys,
   SLOT_COUNT,
@@ -30,15 +29,10 @@ function checkOf(firstRevision: number, revision: number) {
   return { check, queried, reply };
 }
 
-it('asks a node of 0.9.0 for each tag, and again for those that it skips', () => {
-  const { check, queried, reply } = checkOf(5, 6);
-  expect(queried()).toEqual(['a 5 b']);
-  expect(reply(errorReply("ERR wrong number of arguments for 'cashe.arrival' command"))).toBe(
-    false,
-  );
-  expect(queried()).toEqual(['a 5', 'b 5']);
+it('asks again for the commands that a busy leader skips', () => {
+  const { check, queried, reply } = checkOf(5, 7);
   expect(reply([shard, [1, 1], []])).toBe(false);
-  expect(queried()).toEqual(['b 5']);
+  expect(queried()).toEqual(['a 7']);
   expect([reply([shard, [1, 1], []]), check.mustRepeat]).toEqual([true, false]);
 });
 

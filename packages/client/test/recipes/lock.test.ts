@@ -190,30 +190,3 @@ it('a lock whose request got no response is released after a long outage', async
   await jest.advanceTimersByTimeAsync(2_000);
   expect(cluster.at('other')).toBeUndefined();
 });
-
-it.each([
-  'node a does not know field 11 of set: it may run an older release',
-  'node b runs a release that does not know this: upgrade it first',
-  'a rejection in any other words',
-])('a lock is held without the flag until the upgrade ends: %s', async (message) => {
-  const holder = cluster.caller();
-  const { set } = holder;
-  let rejection = new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted' });
-  let isFlagged: boolean | undefined;
-  holder.set = async (key, value, options) => {
-    if (options[lockFlag] && rejection !== undefined) throw rejection;
-    isFlagged = options[lockFlag];
-    return set.call(holder, key, value, options);
-  };
-  const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
-  const held = await acquire(holder, 'other', ttlMs, waiting, new LockWaitQueues(time));
-  await jest.advanceTimersByTimeAsync(2 * ttlMs);
-  rejection = new CasheError('RESOURCE_EXHAUSTED', 'the lock quota is used up', {
-    outcome: 'notCommitted',
-  });
-  await jest.advanceTimersByTimeAsync(2 * ttlMs);
-  expect([held.signal.aborted, isFlagged]).toEqual([false, false]);
-  rejection = undefined;
-  await jest.advanceTimersByTimeAsync(ttlMs);
-  expect([held.signal.aborted, isFlagged]).toEqual([false, true]);
-});

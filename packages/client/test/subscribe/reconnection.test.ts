@@ -3,7 +3,7 @@ import { expect, it } from '@jest/globals';
 import { VirtualTime } from '../../../../tools/simulator/test/support/time.js';
 import { Subscriptions } from '../../src/subscribe/subscriptions.js';
 
-/** Each node confirms, hangs, is too old, or fails with an error code. */
+/** Each node confirms, hangs, or fails with an error code. */
 function subscribeAt(behaviours: Record<string, string>) {
   const time = new VirtualTime();
   const attempts = [];
@@ -11,7 +11,6 @@ function subscribeAt(behaviours: Record<string, string>) {
   const respond = (address, handler) => {
     const code = behaviours[address];
     if (code === 'confirms') handler.onPart({ gap: undefined, messages: [] });
-    else if (code === 'old') handler.onEnded({ code: 'UNAVAILABLE', message: '' }, address);
     else if (code !== 'hangs') handler.onEnded({ code, message: 'as the test says' });
   };
   const subscriptions = new Subscriptions({
@@ -40,31 +39,13 @@ function subscribeAt(behaviours: Record<string, string>) {
   return { subscription: subscriptions.open({}, 'string', undefined), attempts, run };
 }
 
-it('passes over nodes that hang, are old or lack a new permission, without a gap', async () => {
-  const nodes = { a: 'hangs', b: 'old', c: 'PERMISSION_DENIED', d: 'confirms' };
+it('passes over nodes that hang, are down or lack a new permission, without a gap', async () => {
+  const nodes = { a: 'hangs', b: 'UNAVAILABLE', c: 'PERMISSION_DENIED', d: 'confirms' };
   const { subscription, attempts, run } = subscribeAt(nodes);
   expect([run(), attempts[0].hasFailed]).toEqual(['abcd', true]);
   await subscription.ready;
   attempts[3].handler.onPart({ gap: 'overflow', messages: [] });
   expect((await subscription.next()).value).toEqual({ kind: 'gap', reason: 'overflow' });
-});
-
-it('fails clearly if all nodes are too old', async () => {
-  const { subscription, run } = subscribeAt({ a: 'old', b: 'old', c: 'old', d: 'old', e: 'old' });
-  expect(run()).toBe('abcde');
-  await expect(subscription.ready).rejects.toThrow('too old for subscriptions');
-});
-
-it('waits for the only upgraded node to return', async () => {
-  const nodes = { a: 'confirms', b: 'old' };
-  const { subscription, attempts, run } = subscribeAt(nodes);
-  run();
-  nodes.a = 'UNAVAILABLE';
-  attempts[0].handler.onEnded({ code: 'UNAVAILABLE', message: '' });
-  run();
-  nodes.a = 'confirms';
-  run();
-  expect((await subscription.next()).value).toEqual({ kind: 'gap', reason: 'interrupted' });
 });
 
 it('ends when a permission is revoked', async () => {

@@ -8,7 +8,6 @@ import {
   errorTextOf,
   type Reply,
   RoutingKeys,
-  WOKEN_COMMAND,
 } from '@cashe/codec';
 import { abortedError } from '../../api/callers.js';
 import type { OpCall } from '../../core/calls/op-call.js';
@@ -239,10 +238,7 @@ class Wait implements BlockingPorts<Result>, Attempt {
     const { core, runner } = this.#shared;
     const options = { ...this.#options, attempt: this };
     if (!this.#wait.consumes || !core.servesWaits()) return runner.run(unit, options);
-    const reply = await runner.run(unit, { ...options, waiterId: this.#polls.id });
-    // During a rolling upgrade, a node may forward the attempt to a leader of an older release.
-    const isUnknown = errorTextOf(reply)?.startsWith(`ERR unknown command '${WOKEN_COMMAND}'`);
-    return isUnknown ? runner.run(unit, options) : reply;
+    return runner.run(unit, { ...options, waiterId: this.#polls.id });
   }
 
   /**

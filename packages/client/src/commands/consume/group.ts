@@ -54,8 +54,8 @@ const RESTORE_CHECKS_MAX = 30;
 const CLOCK_SLACK_MS = 1000;
 /** The most entries that one command lists or claims. */
 export const ENTRIES_PER_PAGE = 1000;
-/** On an older server, any write to the stream makes a conditional transaction start again. */
-const WATCH_ATTEMPTS_MAX = 100;
+/** A conditional transaction starts again if its entry has been deleted meanwhile. */
+const TRANSACT_ATTEMPTS_MAX = 10;
 
 export class Group {
   readonly key: Text;
@@ -65,8 +65,6 @@ export class Group {
   readonly #ports: GroupPorts;
   /** The ID of an entry of this stream, to distinguish it from a new stream of the same name. */
   #knownId: string | undefined;
-  /** Whether the leader was last seen to lack TIDY_COMMAND and KEEP_DELETED. */
-  #isLeaderOld = false;
 
   constructor(ports: GroupPorts, key: Text, name: Text, consumer: Text, cancelsOnDelete: boolean) {
     this.cancelsOnDelete = cancelsOnDelete;
@@ -212,14 +210,8 @@ export class Group {
   async touch(listed: readonly Pending[], change: number, limits?: CallLimits): Promise<void> {
     const claims = batchesOf(listed).map((batch) => {
       const count = ['RETRYCOUNT', batch[0]!.deliveries + change];
-      if (this.cancelsOnDelete) return this.#claim(batch, [...count, 'JUSTID'], limits);
-      return this.#claim(batch, [...count, 'JUSTID', KEEP_CANCELLED], limits).catch(
-        (error: unknown) => {
-          if (!mentions(error, KEEP_CANCELLED)) throw error;
-          // Release 0.7.0 keeps them in a claim without JUSTID, at the cost of sending all fields.
-          return this.#claim(batch, count, limits);
-        },
-      );
+      const keep = this.cancelsOnDelete ? [] : [KEEP_CANCELLED];
+      return this.#claim(batch, [...count, 'JUSTID', ...keep], limits);
     });
     await Promise.all(claims);
   }
@@ -233,27 +225,12 @@ export class Group {
     const idleMs = withSlack(Math.min(...batch.map((one) => one.idleMs)));
     const ids = batch.map(({ id }) => id);
     const command = ['XCLAIM', this.key, this.name, this.consumer, idleMs, ...ids, ...options];
-    if (this.#isLeaderOld) return call(command, limits);
-    try {
-      return await call([...command, KEEP_DELETED], limits);
-    } catch (error) {
-      if (!mentions(error, KEEP_DELETED)) throw error;
-      this.#isLeaderOld = true;
-      return call(command, limits);
-    }
+    return call([...command, KEEP_DELETED], limits);
   }
 
-  /** Runs steps of TIDY_COMMAND, and returns its reply. An older leader does nothing. */
+  /** Runs steps of TIDY_COMMAND, and returns its reply. */
   async tidy(steps: readonly CommandArgument[], limits?: CallLimits): Promise<readonly Reply[]> {
-    try {
-      const reply = await this.#ports.call([TIDY_COMMAND, this.key, this.name, ...steps], limits);
-      this.#isLeaderOld = false;
-      return itemsOf(reply);
-    } catch (error) {
-      if (!mentions(error, TIDY_COMMAND)) throw error;
-      this.#isLeaderOld = true;
-      return [];
-    }
+    return itemsOf(await this.#ports.call([TIDY_COMMAND, this.key, this.name, ...steps], limits));
   }
 
   async ack(id: string): Promise<void> {
@@ -270,22 +247,16 @@ export class Group {
       id: entry.id,
       deliveries: String(entry.deliveries),
     });
-    let watched: Uint8Array[] = [Buffer.from(token, 'latin1')];
-    for (let attempt = 0; attempt < WATCH_ATTEMPTS_MAX; attempt++) {
+    const watched = [Buffer.from(token, 'latin1')];
+    for (let attempt = 0; attempt < TRANSACT_ATTEMPTS_MAX; attempt++) {
       const replies = await commands.transaction(queue, { watched });
       if (replies !== null) return replies;
       const now = (await this.states([entry])).get(entry.id);
       if (!this.isCurrent(entry, now)) return null;
-      if ((await this.fateOf(entry)) === 'deleted') {
-        // A renewal drops a cancelled entry, or with KEEP_CANCELLED makes its token valid again.
-        await this.touch([now], 0);
-        if (attempt === 0 && !this.cancelsOnDelete) continue;
-      }
-      // A leader of an older release does not know the token, so watch the whole stream instead.
-      watched = await commands.watch(Buffer.from(argumentOf(this.key, 0), 'latin1'));
-      if (!(await this.isPending(entry))) return null;
+      // A renewal drops a cancelled entry, or with KEEP_CANCELLED makes its token valid again.
+      await this.touch([now], 0);
     }
-    const message = 'the stream changes too often for this server to commit: upgrade the cluster';
+    const message = 'the entry kept changing during the commit; try again';
     throw new CasheError('UNAVAILABLE', message, { outcome: 'notCommitted' });
   }
 
@@ -297,11 +268,6 @@ export class Group {
 
 export function hasReplyCode(error: unknown, code: string): boolean {
   return error instanceof CasheError && error.replyCode === code;
-}
-
-/** An older release names the command or option that it does not know. */
-function mentions(error: unknown, name: string): boolean {
-  return hasReplyCode(error, 'ERR') && (error as CasheError).message.includes(`'${name}'`);
 }
 
 function compareIds(one: string, other: string): number {

@@ -1,7 +1,6 @@
 /** The ways in which a delivery ends: acknowledged, committed, handed back or dead-lettered. */
 import { type Bytes, textOfBinary } from '@cashe/codec';
 import type { ValueFormat } from '../../api/values.js';
-import { failedToCross } from '../../compat/text-crossing.js';
 import { CasheError } from '../../core/error.js';
 import { checkedOptions, invalid } from '../../options/known-options.js';
 import { argumentOf, fieldOf, valueOfReply } from '../conversions.js';
@@ -135,18 +134,9 @@ async function moveToDeadLetters(owner: JobOwner, lease: Lease, reason: string):
   if (lease.isOrphan) return void (await commands.xadd(key, '*', fields));
   // A transaction goes on after a failed command, so this must not be left for XADD to find.
   await commands.xlen(key);
-  try {
-    await group.transact(entry, (tx) => [
-      tx.xack(group.key, group.name, entry.id),
-      tx.xadd(key, '*', fields),
-    ]);
-  } catch (error) {
-    if (!(error instanceof CasheError) || error.replyCode === undefined) throw error;
-    if (!failedToCross(error)) throw error;
-    // An older release has the streams in different shards. A crash here leaves two copies.
-    if (error.replies === undefined && !(await group.isPending(entry))) return;
-    await commands.xadd(key, '*', fields);
-    await group.ack(entry.id);
-  }
+  await group.transact(entry, (tx) => [
+    tx.xack(group.key, group.name, entry.id),
+    tx.xadd(key, '*', fields),
+  ]);
   await owner.upkeep.finished(entry.id);
 }

@@ -31,8 +31,6 @@ interface Pass {
 const PLAIN_ATTEMPTS = 2;
 /** A contended read whose versions the leaders cannot keep runs as a transaction. */
 const ATTEMPTS_MAX = 16;
-/** A read-only caller cannot run a transaction. Its deadline normally comes before this limit. */
-const READER_ATTEMPTS_MAX = 1_000;
 
 /**
  * Repeats `read`, which must send single commands, until its parts fit together. Returns undefined
@@ -41,12 +39,10 @@ const READER_ATTEMPTS_MAX = 1_000;
 export async function readAtomically(
   shards: Shards,
   read: Read,
-  { mayCoordinate }: { readonly mayCoordinate: boolean },
 ): Promise<Reply | undefined> {
-  const attemptsMax = mayCoordinate ? ATTEMPTS_MAX : READER_ATTEMPTS_MAX;
   let hasVersions = true;
-  for (let attempt = 0; attempt < attemptsMax; attempt++) {
-    if (attempt >= PLAIN_ATTEMPTS && !hasVersions && mayCoordinate) break;
+  for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+    if (attempt >= PLAIN_ATTEMPTS && !hasVersions) break;
     const known = new Map(shards.revisions);
     const isPlain = attempt < PLAIN_ATTEMPTS || !hasVersions;
     const first = await runPass(shards, read, isPlain ? [] : ['keep']);
@@ -74,8 +70,6 @@ async function runPass(shards: Shards, read: Read, stampArgs: readonly string[])
     const commands = [[STAMP_COMMAND, ...stampArgs], ...unit.commands];
     const replies = await shards.run({ commands, isTransaction: true, watches: [] }, slot);
     const error = errorTextOf(replies)?.replace(ABORTED, '');
-    // While a member has a release without stamps, no transaction spans shards.
-    if (error?.startsWith(`ERR unknown command '${STAMP_COMMAND}'`)) return shards.run(unit, slot);
     if (isCrossing(replies)) return new CrossingReply(error ?? '', replies.crossing);
     if (error !== undefined) return errorReply(error);
     lacksVersions ||= replies === null;

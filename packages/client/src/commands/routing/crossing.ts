@@ -1,6 +1,5 @@
 /** The outcome of a unit that has changed nothing, because it needs keys of other shards. */
-import type { Bytes, CommandUnit, Crossing, QueryResult, Reply } from '@cashe/codec';
-import { crossingInText } from '../../compat/text-crossing.js';
+import type { Bytes, Crossing, Reply } from '@cashe/codec';
 
 /** As a reply, it is the error for a caller that cannot run the unit across shards. */
 export class CrossingReply {
@@ -8,7 +7,7 @@ export class CrossingReply {
   readonly text: Bytes;
   readonly crossing: Crossing;
 
-  constructor(text: Bytes, crossing: Crossing = { shard: -1, bounds: [] }) {
+  constructor(text: Bytes, crossing: Crossing) {
     this.text = text;
     this.crossing = crossing;
   }
@@ -16,16 +15,4 @@ export class CrossingReply {
 
 export function isCrossing(reply: Reply): reply is CrossingReply {
   return reply instanceof CrossingReply;
-}
-
-/** `unit` is the one that has the result's last reply. */
-export function crossingOf(
-  { crossing, replies }: Pick<QueryResult, 'crossing' | 'replies'>,
-  unit: CommandUnit,
-): Crossing | undefined {
-  const reply = replies[replies.length - 1];
-  return (
-    crossing ??
-    (typeof reply === 'string' && reply[0] === '-' ? crossingInText(reply, unit) : undefined)
-  );
 }

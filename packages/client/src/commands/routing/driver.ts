@@ -3,7 +3,7 @@
  * the Redis port all use it, each with its own `Shards`.
  */
 import { type CommandArgs, type CommandUnit, errorReply, type Reply } from '@cashe/codec';
-import { coordinate, isAtomicWrite, runManyKeys, runTransaction } from './across-shards.js';
+import { isAtomicWrite, runManyKeys } from './across-shards.js';
 import { runOnAllShards } from './all-shards.js';
 import { isCrossing } from './crossing.js';
 import { keysIn, type Routing, type Shards } from './shards.js';
@@ -42,16 +42,16 @@ export async function runAcrossShards(unit: CommandUnit, shards: Shards): Promis
       const { isGlobal, isWrite } = shards.traitsOf(args);
       return isGlobal && isWrite(args) && !isSwap(args);
     });
-    return writesAll ? errorReply(GLOBAL_IN_TRANSACTION) : runTransaction(unit, shards);
+    return writesAll ? errorReply(GLOBAL_IN_TRANSACTION) : shards.coordinate(unit);
   }
   const args = commands[0]!;
   const { fansOut, isGlobal, isWrite } = shards.traitsOf(args);
   if (isSwap(args)) {
     const reply = await shards.run(unit, 0);
-    return isCrossing(reply) ? coordinate(unit, shards) : reply;
+    return isCrossing(reply) ? shards.coordinate(unit) : reply;
   }
   if (isGlobal) return runOnAllShards(args, isWrite(args), shards);
-  return (fansOut || isAtomicWrite(args) ? runManyKeys : coordinate)(unit, shards);
+  return fansOut || isAtomicWrite(args) ? runManyKeys(unit, shards) : shards.coordinate(unit);
 }
 
 /** The shards must swap their databases at the same moment. */

@@ -4,11 +4,9 @@
  * docs/internals/transactions.md#order-in-the-sdk.
  */
 import type { CommandUnit, Reply } from '@cashe/codec';
-import { awaitsUpgrade } from '../../compat/text-crossing.js';
 import { CasheError } from '../../core/error.js';
-import { isAtomicWrite, lacksCoordinator } from './across-shards.js';
+import { isAtomicWrite } from './across-shards.js';
 import { runUnit, spansShards } from './driver.js';
-import { scriptWritesOf } from './script-error.js';
 import { keysIn, type Shards } from './shards.js';
 
 export class JoinedWrites {
@@ -54,11 +52,9 @@ function needsCoordinator(unit: CommandUnit, shards: Shards): boolean {
 
 async function join(unit: CommandUnit, shards: Shards): Promise<Reply> {
   try {
-    const reply = await shards.coordinate(unit);
-    if (scriptWritesOf(reply) !== undefined || !awaitsUpgrade(reply)) return reply;
+    return await shards.coordinate(unit);
   } catch (error) {
-    const isTooLarge = error instanceof CasheError && error.code === 'TOO_LARGE';
-    if (!isTooLarge && !lacksCoordinator(error)) throw error;
+    if (!(error instanceof CasheError && error.code === 'TOO_LARGE')) throw error;
   }
   return runUnit(unit, shards);
 }

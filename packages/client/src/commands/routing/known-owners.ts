@@ -35,7 +35,6 @@ export class KnownOwners {
 
   /** Adopts the slots that a shard has reported. */
   learn({ bounds, shard }: Crossing): void {
-    if (shard < 0) return;
     const isOwned = new Uint8Array(SLOT_COUNT);
     for (let at = 0; at < bounds.length; at += 2) isOwned.fill(1, bounds[at], bounds[at + 1]);
     for (let slot = 0; slot < SLOT_COUNT; slot++) {

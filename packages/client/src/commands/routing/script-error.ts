@@ -17,7 +17,7 @@ export class ScriptErrorReply {
   }
 }
 
-/** Undefined for any other reply, and while a member runs a release before 0.7.0. */
+/** Undefined for any other reply. */
 export function scriptWritesOf(reply: Reply): ScriptWrites | undefined {
   return reply instanceof ScriptErrorReply ? reply.writes : undefined;
 }

@@ -15,7 +15,7 @@ import {
   type Reply,
 } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';
-import { CrossingReply, crossingOf } from './crossing.js';
+import { CrossingReply } from './crossing.js';
 import { ScriptErrorReply } from './script-error.js';
 import { itemsOf } from './shards.js';
 
@@ -99,7 +99,7 @@ export async function sendUnit(
     if (decoded.scriptWrites !== undefined) {
       return new ScriptErrorReply(errorTextOf(reply) ?? '', decoded.scriptWrites);
     }
-    const crossing = crossingOf(decoded, unit);
+    const { crossing } = decoded;
     return crossing === undefined ? reply : new CrossingReply(errorTextOf(reply) ?? '', crossing);
   }
   const message = 'the leader is too busy to run the command; try again later';
@@ -151,9 +151,9 @@ export function hasReply(result: Uint8Array): boolean {
 }
 
 /** Whether the encoded CommandResult says that the unit needs other shards. */
-export function hasCrossing(result: Uint8Array, unit: CommandUnit): boolean {
+export function hasCrossing(result: Uint8Array): boolean {
   // Only an error reply can be a crossing. Skip the tag and the length to check the reply's type.
   const start = result.findIndex((byte, at) => at > 0 && byte < 0x80) + 1;
   if (!hasReply(result) || result[start] !== MINUS) return false;
-  return crossingOf(decodeCommandResult(result), unit) !== undefined;
+  return decodeCommandResult(result).crossing !== undefined;
 }

@@ -90,8 +90,7 @@ function byShard(items: readonly Item[], owners: KnownOwners): Item[][] {
 
 /**
  * Divides keys of several shards by the slots that one of them has listed. They are halved instead
- * if the leader's release lists none, or if the caller does not know a key group that separates
- * them.
+ * if the caller does not know a key group that separates them.
  */
 function divided(items: readonly Item[], crossing: Crossing, owners: KnownOwners): Item[][] {
   owners.learn(crossing);

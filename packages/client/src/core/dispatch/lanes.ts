@@ -62,7 +62,6 @@ export class Lanes {
     this.release();
   }
 
-  /** A node of a release before 0.9.0 does not say whether its slot map is final. */
   onTopology({ isResharding, slots }: Topology): void {
     const announced = `${isResharding} ${slots}`;
     if (announced === this.#announced) return;

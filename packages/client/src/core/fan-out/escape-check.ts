@@ -20,7 +20,6 @@ import {
   decodeCommandResult,
   decodeReply,
   encodeCommandRequest,
-  errorTextOf,
   isArrayReply,
   type Op,
   opFor,
@@ -60,21 +59,16 @@ export class EscapeCheck {
     this.#done = done;
     this.#owners = owners;
     this.shards = [...done.keys()].filter((group) => owners.includes(group));
-    for (const group of this.shards) this.#plan(group, [this.#tags]);
+    for (const group of this.shards) this.#plan(group);
   }
 
-  /** Prepares one command for each list of tags. */
-  #plan(group: number, lists: readonly (readonly Bytes[])[]): void {
+  #plan(group: number): void {
     const { firstRevision, revision } = this.#done.get(group)!;
-    const commands = lists.map(([tag = '', ...more]) => [
-      ARRIVAL_COMMAND,
-      tag,
-      `${firstRevision}`,
-      ...more,
-    ]);
+    const [tag = '', ...more] = this.#tags;
+    const commands = [[ARRIVAL_COMMAND, tag, `${firstRevision}`, ...more]];
     // A span between two of the tags counts as before the invalidation, and also as after it.
     const hasGaps = revision - firstRevision >= this.#tags.length;
-    if (hasGaps) commands.push([ARRIVAL_COMMAND, this.#tags[0]!, `${revision}`]);
+    if (hasGaps) commands.push([ARRIVAL_COMMAND, tag, `${revision}`]);
     this.#open.set(group, commands);
   }
 
@@ -95,14 +89,6 @@ export class EscapeCheck {
       decodeCommandResult(result).replies.map((one) => decodeReply(one)),
     );
     const open = this.#open.get(group)!;
-    // Release 0.9.0 takes only one tag per command.
-    if (open[0]!.length > 3 && errorTextOf(replies?.[0] ?? null)?.startsWith('ERR wrong number')) {
-      this.#plan(
-        group,
-        this.#tags.map((tag) => [tag]),
-      );
-      return false;
-    }
     for (const reply of replies ?? [null]) this.#addReply(group, reply);
     // A busy leader skips commands.
     this.#open.set(group, open.slice(replies?.length));
@@ -110,8 +96,6 @@ export class EscapeCheck {
   }
 
   #addReply(group: number, reply: Reply): void {
-    // Releases before 0.9.0 keep no such history.
-    if (errorTextOf(reply)?.startsWith('ERR unknown command')) return;
     const [owned = [], before = [], arrival = []] = itemsOf(reply).map((one) =>
       itemsOf(one).map(Number),
     );

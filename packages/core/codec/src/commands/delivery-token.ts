@@ -1,6 +1,6 @@
 /**
  * A token for `CommandUnit.watches` that holds while a stream entry is pending in one particular
- * delivery. It has the shape of a WATCH token, so a leader of an older release reports a change.
+ * delivery. It has the shape of a WATCH token.
  *
  * The entry must be pending for the same consumer with the same delivery count, and XDEL must not
  * have deleted it. The SDK's `commit` uses the token. Unlike a WATCH it needs no registration on

@@ -1,4 +1,4 @@
-/** What the SDK's stream consumers need beyond Redis's commands. Release 0.5.0 rejects both. */
+/** What the SDK's stream consumers need beyond Redis's commands. */
 
 /**
  * An option of XCLAIM. A pending entry that was deleted from the stream is claimed like any other,

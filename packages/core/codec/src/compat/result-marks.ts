@@ -19,8 +19,7 @@ export interface MarkedFields {
 
 /**
  * Whether a failed script has taken effect. Its error cannot show that, as it may be any text. The
- * SDK, gRPC and REST take the outcome from this mark, which is cached with the reply. Until all
- * members run 0.7.0, only the error's text is available.
+ * SDK, gRPC and REST take the outcome from this mark, which is cached with the reply.
  */
 export type ScriptWrites = 'kept' | 'none';
 

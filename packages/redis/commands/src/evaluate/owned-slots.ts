@@ -32,7 +32,7 @@ export function ownedBounds(ownsSlot: (slot: number) => boolean): number[] {
   return bounds;
 }
 
-/** The error for a unit with keys in other shards too. SDK 0.5.0 parses it. */
+/** The error for a unit with keys in other shards too. */
 export function otherShardsError(group: number, ownsSlot: (slot: number) => boolean): ForeignKey {
   const bounds = ownedBounds(ownsSlot);
   const ranges = bounds.flatMap((start, at) => (at % 2 ? [] : `${start}-${bounds[at + 1]! - 1}`));

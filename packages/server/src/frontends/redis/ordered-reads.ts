@@ -14,7 +14,7 @@
  * A key has changed when it was written, or when a TTL was changed or a key removed in its bucket
  * of 16,384. Revisions from before a change of the shard's slots or key groups do not count.
  */
-import { crossingOf, type Routing } from '@cashe/client/commands';
+import type { Routing } from '@cashe/client/commands';
 import {
   type Bytes,
   binaryOfReply,
@@ -74,7 +74,7 @@ export class OrderedReads {
     ): Promise<void> => {
       const result = await query(sent, part.check[FIRST_KEY + skipped]!);
       const { replies } = result;
-      const crossing = replies.length === 1 ? crossingOf(result, sent[0]!) : undefined;
+      const crossing = replies.length === 1 ? result.crossing : undefined;
       if (crossing !== undefined) owners.learn(crossing);
       const checked = replies.length > 0 ? decodeReply(binaryOfReply(replies[0]!)) : null;
       part.unchangedEnd = 0;

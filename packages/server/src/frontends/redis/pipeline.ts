@@ -23,7 +23,6 @@
  * The first two INFO commands of a burst do not let later writes commit first, so that their
  * figures are exact.
  */
-import { crossingOf } from '@cashe/client/commands';
 import type { CallFailure } from '@cashe/client/handlers';
 import {
   BATCH_BYTES_TARGET,
@@ -343,7 +342,7 @@ export class Pipeline implements RequestListener {
   #withoutCrossing({ to, units }: Request, result: QueryResult): readonly EncodedReply[] {
     const { replies } = result;
     const last = units[replies.length - 1];
-    if (to !== 'shard' || last === undefined || !crossingOf(result, last)) return replies;
+    if (to !== 'shard' || last === undefined || !result.crossing) return replies;
     if (last.isScripting && !last.isTransaction) this.#markCalls(last.commands[0]![1]);
     // The call can lead a gathered span, in which any later script may need other shards too.
     if (last.crosses && this.#owner.port.mixesRequests) this.#across.endBackoff();
