@@ -1,4 +1,4 @@
-/** SDKs before 0.5.0 keep one route per hash slot. These keys share slots, but not shards. */
+/** Keys that share hash slots, but whose key groups place them in different shards. */
 import { waitUntil } from '@cashe/bench';
 import type { Cashe } from '@cashe/client';
 import { slotOfKey } from '@cashe/codec';

@@ -186,10 +186,10 @@ export const AutoSplit = {
   UNSPECIFIED: 0,
   /**
    * Shards split automatically, except that a one-shard cluster stays whole while a split could
-   * break an old client (see CacheSettings.split_holds).
+   * slow down Redis commands (see CacheSettings.split_holds).
    */
   AUTO: 1,
-  /** Shards split automatically, even if that breaks old clients. */
+  /** Shards split automatically, even if that slows down Redis commands. */
   ON: 2,
   /** Only SplitGroup splits a shard, and only MergeGroup merges one. */
   OFF: 3,
@@ -1248,7 +1248,7 @@ export interface StatusResponse {
   redisClusterAddress?: string | undefined;
   /** Whether a client has continued a SCAN on that port within the last 10 s. */
   redisClusterScanning?: boolean | undefined;
-  /** The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does. */
+  /** Unused. */
   olderSdkStreams?: number | undefined;
   resources?: NodeResources | undefined;
   /** Set while cluster.max_log_format lowers format_version_max: the release's own highest format. */
@@ -1440,8 +1440,8 @@ export interface CacheSettings {
   readonly autoSplitName?: AutoSplitName | undefined;
   /**
    * Why a one-shard cluster with AUTO_SPLIT_AUTO does not split automatically; 0 if nothing blocks
-   * it. A bit set that the cluster maintains. Value 1: an SDK too old to handle shards has
-   * connected. Value 2: the cluster was created by a release that shipped such an SDK.
+   * it. A bit set that the cluster maintains. Value 4: a member serves the Redis port. Value 8: a
+   * command has used keys of several slots atomically. Stored data may also have 1 and 2.
    */
   splitHolds?: number | undefined;
   /** What happens to TTLs when all nodes restart. */

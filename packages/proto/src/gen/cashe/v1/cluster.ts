@@ -237,7 +237,7 @@ export interface StatusResponse {
   redisClusterScanning?:
     | boolean
     | undefined;
-  /** The open Session streams whose hello lacks knows_redis_hash, as that of SDKs before 0.7.0 does. */
+  /** Unused. */
   olderSdkStreams?: number | undefined;
   resources?:
     | NodeResources

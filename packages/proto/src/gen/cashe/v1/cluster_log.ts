@@ -115,10 +115,10 @@ export const AutoSplit = {
   UNSPECIFIED: 0,
   /**
    * AUTO - Shards split automatically, except that a one-shard cluster stays whole while a split could
-   * break an old client (see CacheSettings.split_holds).
+   * slow down Redis commands (see CacheSettings.split_holds).
    */
   AUTO: 1,
-  /** ON - Shards split automatically, even if that breaks old clients. */
+  /** ON - Shards split automatically, even if that slows down Redis commands. */
   ON: 2,
   /** OFF - Only SplitGroup splits a shard, and only MergeGroup merges one. */
   OFF: 3,
@@ -406,8 +406,8 @@ export interface CacheSettings {
     | undefined;
   /**
    * Why a one-shard cluster with AUTO_SPLIT_AUTO does not split automatically; 0 if nothing blocks
-   * it. A bit set that the cluster maintains. Value 1: an SDK too old to handle shards has
-   * connected. Value 2: the cluster was created by a release that shipped such an SDK.
+   * it. A bit set that the cluster maintains. Value 4: a member serves the Redis port. Value 8: a
+   * command has used keys of several slots atomically. Stored data may also have 1 and 2.
    */
   splitHolds?:
     | number

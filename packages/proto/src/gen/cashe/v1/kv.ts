@@ -1653,7 +1653,10 @@ export interface SessionResponse {
     | undefined;
 }
 
-/** ClientHello must come within 5 s of the stream's start. */
+/**
+ * ClientHello must come within 5 s of the stream's start. Unless all four of its flags are set, the
+ * node rejects every later request of the stream with CODE_INVALID_ARGUMENT.
+ */
 export interface ClientHello {
   /** Protocol versions that the client supports; currently 1. */
   protocolVersions: number[];
@@ -1664,31 +1667,19 @@ export interface ClientHello {
   clusterId: string;
   /** Free text for logs, at most 64 bytes. */
   clientName: string;
-  /**
-   * The client accepts responses of up to 261 MiB. Otherwise the stream's values are limited to
-   * 8 MiB, and a larger result is replaced with an error.
-   */
+  /** The client accepts responses of up to 261 MiB. */
   acceptsLargeMessages?:
     | boolean
     | undefined;
-  /**
-   * The client routes by the key groups that WatchTopology sends. Otherwise the node relays reads
-   * of keys that a group has moved, and sets WriteBatch.ignores_key_groups.
-   */
+  /** The client routes by the key groups that WatchTopology sends. */
   knowsKeyGroups?:
     | boolean
     | undefined;
-  /**
-   * The client sends a script or command to the coordinator if it needs several shards. Otherwise
-   * the first split applies every key group that the cluster has learned.
-   */
+  /** The client sends a script or command to the coordinator if it needs several shards. */
   runsAcrossShards?:
     | boolean
     | undefined;
-  /**
-   * The client follows uses_redis_hash. Otherwise a cluster with that hash rejects its batches with
-   * CODE_INVALID_ARGUMENT.
-   */
+  /** The client follows uses_redis_hash. */
   knowsRedisHash?: boolean | undefined;
 }
 
@@ -1742,7 +1733,7 @@ export interface ServerHello {
     | undefined;
   /**
    * How often `cashe recover` has restarted the whole cluster, as far as this node knows. A node
-   * with a lower count has outdated data. Unset before release 0.12.0.
+   * with a lower count has outdated data.
    */
   recoveries?:
     | number
@@ -1807,11 +1798,11 @@ export interface WriteBatch {
    * the log and is ignored for deduplication.
    */
   traceparent: string;
-  /** Set by the node that receives the batch; see ClientHello.knows_key_groups. */
+  /** Must be unset: a batch that sets it is rejected with CODE_INVALID_ARGUMENT. */
   ignoresKeyGroups?:
     | boolean
     | undefined;
-  /** Set with ignores_key_groups if the client repeats the reads that follow a redirected write. */
+  /** Unused. */
   repeatsEarlyReads?:
     | boolean
     | undefined;
@@ -1828,11 +1819,11 @@ export interface ReadBatch {
   transmission: number;
   /** Group of every key in the batch. */
   group: number;
-  /** Session whose writes must be visible; 0 when after_sequence is 0. */
+  /** Unused. */
   session: number;
   /**
-   * Highest sequence number of the session's writes that await a final response, or 0. The read
-   * waits until that write is applied.
+   * Must be 0, or the batch is rejected with CODE_INVALID_ARGUMENT. To read its own write, a client
+   * sends the read after the write's response.
    */
   afterSequence: number;
   /** Default linearizable. */
