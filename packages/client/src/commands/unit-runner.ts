@@ -296,8 +296,7 @@ export class UnitRunner {
       };
       const failed = (error: CasheError): void => {
         const { code, message, outcome } = error;
-        const fallsBack =
-          op.key === COORDINATOR_KEY && code === 'TOO_LARGE';
+        const fallsBack = op.key === COORDINATOR_KEY && code === 'TOO_LARGE';
         if (fallsBack && order.place === undefined) places.push(core.keepPlace(call));
         // Drop the original error's `key`, which is a made-up key that only routes the op.
         reject(new CasheError(code, message, { outcome }));

@@ -72,8 +72,7 @@ export class StreamConnector<Query, Part> {
       if (isOver) return;
       close(true);
       const { cause } = error;
-      const isRejection =
-        cause instanceof RpcError && !(cause instanceof RouteError);
+      const isRejection = cause instanceof RpcError && !(cause instanceof RouteError);
       const code = isRejection ? codeOf(cause) : 'UNAVAILABLE';
       const { message } = cause instanceof RpcError ? cause : error;
       handler.onEnded({ code, message });

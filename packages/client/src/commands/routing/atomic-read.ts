@@ -36,10 +36,7 @@ const ATTEMPTS_MAX = 16;
  * Repeats `read`, which must send single commands, until its parts fit together. Returns undefined
  * if no attempt succeeds, because shards keep changing or the versions exceed their limits.
  */
-export async function readAtomically(
-  shards: Shards,
-  read: Read,
-): Promise<Reply | undefined> {
+export async function readAtomically(shards: Shards, read: Read): Promise<Reply | undefined> {
   let hasVersions = true;
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     if (attempt >= PLAIN_ATTEMPTS && !hasVersions) break;
