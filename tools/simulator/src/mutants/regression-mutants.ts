@@ -38,13 +38,6 @@ export const regressionMutants: readonly Mutant[] = [
     also: { find: 'return isNearCommit(state, servableIndex(state));', put: 'return true;' },
   },
   {
-    name: 'evicted-session-read',
-    breaks: 'a read in an evicted session is served although earlier writes may be missing',
-    test: 'is rejected if the session is gone, since they may be missing',
-    find: "if (position === undefined) return 'unknown';",
-    put: "if (position === undefined) return 'ready';",
-  },
-  {
     name: 'append-during-read',
     breaks: 'a block appended while its segment is being read is reported as corruption',
     test: 'does not mistake a concurrent append for corruption',

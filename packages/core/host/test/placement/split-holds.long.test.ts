@@ -26,7 +26,7 @@ const setAutoSplit = (sim, autoSplit) =>
 const holdsOf = (node) => node.replica.store.settings().splitHolds;
 
 describe('cluster.auto_split', () => {
-  it('holds splits for the Redis port of a follower, across a restart, until it is on', async () => {
+  it('holds splits for a follower, across a restart, until it is on', async () => {
     const { sim, follower, joiner } = await start();
     follower.calls.holdSplits(SplitHold.REDIS_PORT);
     await sim.time.until(() => holdsOf(follower) === SplitHold.REDIS_PORT, 5_000, 'the hold');

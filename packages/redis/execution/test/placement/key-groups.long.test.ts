@@ -1,7 +1,7 @@
 import { KeyGroups, slotOfKey } from '@cashe/codec';
+import { byNode } from '@cashe/host';
 import { checkInvariants } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
-import { byNode } from '../../../../core/host/src/requests/calls.js';
 import { leaderOf, replicaOf } from '../../../../core/host/test/support/groups.js';
 import {
   admin,
