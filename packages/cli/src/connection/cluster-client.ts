@@ -1,57 +1,46 @@
-/** Adapts the SDK's admin client to the commands: one node per client, errors with exit codes. */
+/** Adapts the SDK's admin client, which chooses the node and retries, to the commands. */
 
 import { CasheError } from '@cashe/client';
-import { type AdminConnection, connectAdmin, RpcError } from '@cashe/client/admin';
+import { type Admin, type AdminConnection, connectAdmin, RpcError } from '@cashe/client/admin';
 import { ignoredVariableHint } from '@cashe/client/url';
 import { type AccessPolicy, printable, type Settings, type SettingsChanges } from '@cashe/codec';
-import type {
-  ConfigureNodeRequest,
-  ConfigureNodeResponse,
-  GetOverviewRequest,
-  GetOverviewResponse,
-  GroupLeader,
-  ListMembersResponse,
-  MergeGroupRequest,
-  MergeGroupResponse,
-  MoveReplicaRequest,
-  PlanSplitResponse,
-  SplitGroupRequest,
-  StatusResponse,
-  WatchTopologyResponse,
-} from '@cashe/proto';
+import type { ListMembersResponse, StatusResponse, WatchTopologyResponse } from '@cashe/proto';
 import { plainReason } from '@cashe/server/calls';
 import { changesMessage, policyMessage, policyOf, settingsOf } from '@cashe/server/operator';
 import { CommandError, exitCodeOf, exitCodes } from '../program/exit-codes.js';
 import type { CallOptions } from './call-options.js';
 import { requireListener } from './listening.js';
 import { tlsHint, withTlsHint } from './tls-hint.js';
+import { unlessTlsMismatch } from './tls-mismatch.js';
 
-/** The admin API of one node. Its calls reject with CommandError. */
-export interface ClusterApi {
-  /** Resolves once connected. If it rejects, no request was sent. */
+/** The calls that the commands use as the SDK has them. */
+const unchanged = [
+  'cancelReshard',
+  'configureNode',
+  'cordonMember',
+  'getOverview',
+  'mergeGroup',
+  'moveReplica',
+  'planSplit',
+  'readmitMember',
+  'removeMember',
+  'splitGroup',
+  'transferLeadership',
+  'uncordonMember',
+] as const;
+type Unchanged = Pick<Admin, (typeof unchanged)[number]>;
+
+/** Its calls reject with CommandError. */
+export interface ClusterApi extends Unchanged {
+  /** Resolves once a node has responded. If it rejects, no request was sent. */
   ready(): Promise<void>;
   /**
-   * Returns this node's status, or with `nodeId` fetches that member's. Older releases ignore
-   * `nodeId`.
+   * The status of a node, if possible one that knows a leader. With `nodeId`, that node fetches the
+   * status of the member. Nothing is retried, because a failure is a part of the status.
    */
   status(nodeId?: string): Promise<StatusResponse>;
-  /** Unlike `status`, leaves control characters in the response unescaped, so keys stay exact. */
-  getOverview(request: GetOverviewRequest): Promise<GetOverviewResponse>;
   /** Linearizable, so it succeeds only if the meta group has a leader. */
   listMembers(): Promise<ListMembersResponse>;
-  /** With `replace`, a node with a new data directory may join once under the removed id. */
-  removeMember(nodeId: string, replace: boolean): Promise<void>;
-  readmitMember(nodeId: string): Promise<void>;
-  cordonMember(nodeId: string): Promise<void>;
-  uncordonMember(nodeId: string): Promise<void>;
-  transferLeadership(nodeId: string, group: number): Promise<GroupLeader | undefined>;
-  moveReplica(request: MoveReplicaRequest): Promise<void>;
-  /** Resolves to the numbers of the new groups. */
-  splitGroup(request: SplitGroupRequest): Promise<readonly number[]>;
-  planSplit(request: SplitGroupRequest): Promise<PlanSplitResponse>;
-  mergeGroup(request: MergeGroupRequest): Promise<MergeGroupResponse>;
-  /** Returns the shard that gets its slots back. */
-  cancelReshard(): Promise<number>;
   getAccess(
     withHashes?: true,
   ): Promise<{ readonly revision: number; readonly policy: AccessPolicy }>;
@@ -64,10 +53,11 @@ export interface ClusterApi {
    * stream ends. Returns a function that cancels the stream.
    */
   watchTopology(changed: (topology: WatchTopologyResponse) => void, ended: () => void): () => void;
-  /** Streams a group's encoded BackupResponses. Fails if none arrives within `silenceMs`. */
+  /**
+   * Streams a group's encoded BackupResponses. Fails if none arrives within `silenceMs`. The caller
+   * retries, because a lost cut must start the whole backup over.
+   */
   backup(group: number, silenceMs: number, cut?: string): AsyncIterable<Uint8Array>;
-  /** Changes the settings of the connected node. An empty request only reads them. */
-  configureNode(request: ConfigureNodeRequest): Promise<ConfigureNodeResponse>;
   close(): void;
 }
 
@@ -76,73 +66,85 @@ interface RevisedSettings {
   readonly settings: Settings;
 }
 
-type ConnectionOptions = Pick<CallOptions, 'timeoutMs' | 'token' | 'tls'>;
-export type OpenCluster = (endpoint: string, options: ConnectionOptions) => ClusterApi;
+interface ConnectionOptions extends Pick<CallOptions, 'timeoutMs' | 'token' | 'tls'> {
+  /** Nodes of other clusters are skipped. */
+  readonly clusterId?: string | undefined;
+}
+export type OpenCluster = (endpoints: readonly string[], options: ConnectionOptions) => ClusterApi;
 
-/**
- * Disables SDK retries, because the commands fail over between nodes themselves; see `withNode`.
- */
 const once = { retry: false } as const;
-/** After this silence, new connections race the first, as a name or proxy has other nodes. */
-const FIRST_ADDRESS_MS = 1_000;
+/** How long the other endpoints have to show that one of them knows a leader. */
+const SERVING_MS = 1_000;
 const emptyPolicy = { roles: [], bindings: [], tokens: [] };
 
-export function openCluster(endpoint: string, options: ConnectionOptions): ClusterApi {
-  const { timeoutMs, token, tls } = options;
-  const connecting = connectAdmin({ endpoints: [endpoint], timeoutMs, token, tls });
+export function openCluster(endpoints: readonly string[], options: ConnectionOptions): ClusterApi {
+  const { timeoutMs, token, tls, clusterId } = options;
+  const connection = { endpoints, timeoutMs, token, tls };
+  const connecting = connectAdmin({ ...connection, clusterId });
   // Avoid an unhandled rejection. The first call reports the error, such as an invalid address.
   connecting.catch(() => undefined);
   const fail = (error: unknown): never => {
-    throw commandErrorOf(error, endpoint);
+    throw commandErrorOf(error, endpoints);
   };
-  const call = <T>(run: (admin: AdminConnection) => Promise<T>): Promise<T> =>
+  const attempt = <T>(run: (admin: AdminConnection) => Promise<T>): Promise<T> =>
     connecting.then(run).catch(fail);
-  const change = async (run: (admin: AdminConnection) => Promise<unknown>): Promise<void> => {
-    await call(run);
+  // A node with TLS responds to a connection without it, so only a call reveals that mismatch.
+  let isTlsChecked = Boolean(tls);
+  const call = async <T>(run: (admin: AdminConnection) => Promise<T>): Promise<T> => {
+    const work = connecting.then(run);
+    const response = await (isTlsChecked ? work : unlessTlsMismatch(work, connection)).catch(fail);
+    isTlsChecked = true;
+    return response;
+  };
+  const calls = unchanged.map((name) => [
+    name,
+    (request: never) => call<object>((admin) => admin[name](request)),
+  ]);
+  /** Set if the pool's own choice knows no leader, which a status or a topology does not need. */
+  let serving: string | undefined;
+  const status = async (admin: AdminConnection, nodeId?: string): Promise<StatusResponse> => {
+    if (nodeId !== undefined) return admin.status({ nodeId }, { ...once, endpoint: serving });
+    const first = await admin.status({}, once);
+    serving = undefined;
+    if (first.waitingFor === '' || endpoints.length === 1) return first;
+    const others = endpoints.map(async (endpoint) => {
+      const response = await admin.status({}, { ...once, endpoint, timeoutMs: SERVING_MS });
+      if (response.waitingFor !== '') throw new Error(response.waitingFor);
+      serving ??= endpoint;
+      return response;
+    });
+    return Promise.any(others).catch(() => first);
   };
   return {
+    ...(Object.fromEntries(calls) as Unchanged),
     ready: async () => {
-      await requireListener([endpoint]);
-      await call((admin) => waitForConnection(admin, endpoint, timeoutMs));
+      await requireListener(endpoints);
+      await attempt((admin) => waitForConnection(admin, connection));
     },
-    status: (nodeId) => call((admin) => admin.status({ nodeId }, once)).then(escaped),
-    getOverview: (request) => call((admin) => admin.getOverview(request, once)),
-    listMembers: () => call((admin) => admin.listMembers({}, once)).then(escaped),
-    removeMember: (nodeId, replace) =>
-      change((admin) => admin.removeMember({ nodeId, replace }, once)),
-    readmitMember: (nodeId) => change((admin) => admin.readmitMember({ nodeId }, once)),
-    cordonMember: (nodeId) => change((admin) => admin.cordonMember({ nodeId }, once)),
-    uncordonMember: (nodeId) => change((admin) => admin.uncordonMember({ nodeId }, once)),
-    moveReplica: (request) => change((admin) => admin.moveReplica(request, once)),
-    planSplit: (request) => call((admin) => admin.planSplit(request, once)),
-    splitGroup: async (request) => (await call((admin) => admin.splitGroup(request, once))).groups,
-    mergeGroup: (request) => call((admin) => admin.mergeGroup(request, once)),
-    cancelReshard: async () => (await call((admin) => admin.cancelReshard({}, once))).group,
-    transferLeadership: async (nodeId, group) =>
-      (await call((admin) => admin.transferLeadership({ group, nodeId }, once))).leader,
+    status: (nodeId) => attempt((admin) => status(admin, nodeId)).then(escaped),
+    listMembers: () => call((admin) => admin.listMembers()).then(escaped),
     getAccess: async (withHashes) => {
-      const { revision, policy } = await call((admin) => admin.getAccess({ withHashes }, once));
+      const { revision, policy } = await call((admin) => admin.getAccess({ withHashes }));
       return { revision, policy: policyOf(policy ?? emptyPolicy) };
     },
     setAccess: async (policy, expectedRevision) => {
       const request = { policy: policyMessage(policy), expectedRevision };
-      return (await call((admin) => admin.setAccess(request, once))).revision;
+      return (await call((admin) => admin.setAccess(request))).revision;
     },
     getSettings: async () => {
-      const { revision, settings } = await call((admin) => admin.getSettings({}, once));
+      const { revision, settings } = await call((admin) => admin.getSettings());
       return { revision, settings: settingsOf(settings) };
     },
     changeSettings: async (changes) => {
       const request = { changes: changesMessage(changes) };
-      const { revision, settings } = await call((admin) => admin.changeSettings(request, once));
+      const { revision, settings } = await call((admin) => admin.changeSettings(request));
       return { revision, settings: settingsOf(settings) };
     },
-    configureNode: (request) => call((admin) => admin.configureNode(request, once)),
     watchTopology: (changed, ended) => {
       const stop = new AbortController();
-      call(async (admin) => {
-        const topologies = admin.watchTopology({}, { ...once, signal: stop.signal });
-        for await (const topology of topologies) changed(topology);
+      attempt(async (admin) => {
+        const from = { ...once, endpoint: serving, signal: stop.signal };
+        for await (const topology of admin.watchTopology({}, from)) changed(topology);
       }).then(ended, ended);
       return () => stop.abort();
     },
@@ -158,26 +160,16 @@ export function openCluster(endpoint: string, options: ConnectionOptions): Clust
   };
 }
 
-/** Retries until the timeout, except after a TLS misconfiguration, which waiting cannot fix. */
-async function waitForConnection(
-  admin: AdminConnection,
-  endpoint: string,
-  timeoutMs: number,
-): Promise<void> {
-  const deadlineMs = performance.now() + timeoutMs;
-  const firstMs = Math.min(FIRST_ADDRESS_MS, Math.ceil(timeoutMs / 2));
+async function waitForConnection(admin: AdminConnection, options: CallOptions): Promise<void> {
+  const { endpoints, timeoutMs } = options;
   try {
-    await admin.ready({ ...once, timeoutMs: firstMs }).catch((error: Error) => {
-      const remainingMs = deadlineMs - performance.now();
-      if (remainingMs < 1 || tlsHint(error.message) !== undefined) throw error;
-      return admin.ready({ timeoutMs: remainingMs });
-    });
+    await unlessTlsMismatch(admin.ready(), options);
   } catch (error) {
     if (!(error instanceof CasheError && error.cause instanceof RpcError)) throw error;
     const reason = plainReason(error.cause.message);
     const violation = tlsHint(reason) ? reason : `no connection within ${timeoutMs} ms: ${reason}`;
-    const hint = ignoredVariableHint([endpoint], process.env);
-    const message = `${endpoint}: ${withTlsHint(violation)}${hint}`;
+    const hint = ignoredVariableHint(endpoints, process.env);
+    const message = `${endpoints.join(', ')}: ${withTlsHint(violation)}${hint}`;
     throw new CommandError(exitCodes.unavailable, message, { cause: error });
   }
 }
@@ -194,7 +186,7 @@ function escaped<T extends object>(response: T): T {
   return response;
 }
 
-function commandErrorOf(error: unknown, endpoint: string): unknown {
+function commandErrorOf(error: unknown, endpoints: readonly string[]): unknown {
   if (!(error instanceof CasheError)) return error;
   const { cause } = error;
   const isRpc = cause instanceof RpcError;
@@ -205,6 +197,7 @@ function commandErrorOf(error: unknown, endpoint: string): unknown {
     exitCode === exitCodes.unknownOutcome
       ? '; the change may have been applied or may still be in progress, see cashe members'
       : '';
+  const endpoint = (isRpc && cause.endpoint) || endpoints.join(', ');
   const message = `${endpoint}: ${withTlsHint(reason)}${hint}`;
   return new CommandError(exitCode, message, { cause: error, code });
 }

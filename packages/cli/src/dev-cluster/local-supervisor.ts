@@ -160,7 +160,7 @@ interface NodeStatus {
 function statusOf(nodes: readonly LocalNode[]): Promise<NodeStatus[]> {
   return Promise.all(
     nodes.map(async (node): Promise<NodeStatus> => {
-      const api = openCluster(clientAddress(node), { timeoutMs: callTimeoutMs });
+      const api = openCluster([clientAddress(node)], { timeoutMs: callTimeoutMs });
       try {
         return { node, response: await api.status() };
       } catch {
@@ -194,7 +194,7 @@ async function probe(nodes: readonly LocalNode[]): Promise<Probe> {
   const leader = leaderOf(responses);
   const leading = nodes.find((node) => node.id === leader?.nodeId);
   if (leading === undefined) return notYet('no leader is known');
-  const api = openCluster(clientAddress(leading), { timeoutMs: callTimeoutMs });
+  const api = openCluster([clientAddress(leading)], { timeoutMs: callTimeoutMs });
   try {
     await api.listMembers();
     return { kind: 'serving', leaderId: leading.id };

@@ -9,9 +9,7 @@ import { connect } from '@cashe/client';
 import { startNode } from '@cashe/server';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { callOptions } from '../../src/connection/call-options.js';
-import { withNode } from '../../src/connection/with-node.js';
 import { runHere } from '../../src/main.js';
-import { CommandError, exitCodes } from '../../src/program/exit-codes.js';
 import { cashe } from '../support/command.js';
 import { fakeIo } from '../support/io.js';
 
@@ -174,33 +172,5 @@ describe('with several endpoints', () => {
     const hanging = `--endpoint=${await silentAddress()}`;
     const { code } = await cashe([...args, hanging, `--endpoint=${follower}`, '--timeout=3600000']);
     expect(code).toBe(0);
-  });
-
-  /** Each endpoint is named after how it behaves. Returns the endpoints that received the call. */
-  async function called(...endpoints) {
-    const calls = [];
-    const fail = (code) => Promise.reject(new CommandError(code, 'failed'));
-    const open = (name) => ({
-      name,
-      ready: async () => name === 'dead' && fail(exitCodes.unavailable),
-      status: async () => ({ waitingFor: name === 'leaderless' ? 'a leader' : '' }),
-      close: () => undefined,
-    });
-    await withNode(open, { endpoints, timeoutMs: 1 }, async ({ name }) => {
-      calls.push(name);
-      if (name in exitCodes) await fail(exitCodes[name]);
-    }).catch(() => calls.push('error'));
-    return calls;
-  }
-
-  it('prefers a node that serves, and falls back to one that only responds', async () => {
-    expect(await called('dead', 'leaderless', 'good', 'other')).toEqual(['good']);
-    expect(await called('dead', 'leaderless')).toEqual(['leaderless']);
-  });
-
-  it('repeats a call elsewhere only if it had no effect', async () => {
-    expect(await called('unavailable', 'good')).toEqual(['unavailable', 'good']);
-    expect(await called('unknownOutcome', 'good')).toEqual(['unknownOutcome', 'error']);
-    expect(await called('refused', 'good')).toEqual(['refused', 'error']);
   });
 });

@@ -15,7 +15,7 @@ it("reaches a name's second address if the node at the first one hangs", async (
   const records = ['127.0.0.2', '127.0.0.1'].map((address) => ({ address, family: 4 }));
   jest.spyOn(dns, 'lookup').mockImplementation((_, __, done) => setImmediate(done, null, records));
   // After 11 s, the hung connection would be closed anyway.
-  const api = openCluster(`cashe.test:${port}`, { timeoutMs: 10_000 });
+  const api = openCluster([`cashe.test:${port}`], { timeoutMs: 10_000 });
   try {
     await expect(api.ready()).resolves.toBeUndefined();
   } finally {

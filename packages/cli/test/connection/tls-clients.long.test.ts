@@ -188,7 +188,7 @@ describe('the commands', () => {
     const value = await kv.call((cashe, left) => cashe.get('cli', left));
     await kv.close();
     expect(value && Buffer.from(value).toString()).toBe('value');
-    const cluster = openCluster(tlsNode.clientAddress, options);
+    const cluster = openCluster([tlsNode.clientAddress], options);
     await cluster.ready();
     expect((await cluster.status()).nodeId).toBe('raft0');
     cluster.close();
@@ -197,7 +197,7 @@ describe('the commands', () => {
   it('explain a certificate that does not verify', async () => {
     const { clientAddress } = tlsNode;
     const { tls } = callOptions({ tls: true });
-    const cluster = openCluster(clientAddress, { timeoutMs: 600_000, tls });
+    const cluster = openCluster([clientAddress], { timeoutMs: 600_000, tls });
     const reason = /certificate .* does not verify.*; check --tls-ca/;
     await expect(cluster.ready()).rejects.toThrow(reason);
     cluster.close();
@@ -206,6 +206,7 @@ describe('the commands', () => {
   it.each([
     [['get', 'k'], () => `cashe://${tlsNode.clientAddress}`, 3, 'pass --tls, or --tls-ca FILE'],
     [['status'], () => tlsNode.clientAddress, 5, 'pass --tls, or --tls-ca FILE'],
+    [['members'], () => tlsNode.clientAddress, 5, 'pass --tls, or --tls-ca FILE'],
     [['get', 'k'], () => `cashes://${tlsNode.clientAddress}`, 3, 'check --tls-ca'],
     [['get', 'k', '--tls'], () => plainNode.clientAddress, 3, 'remove --tls'],
   ])('name the TLS flag for %j without waiting for the timeout', async (args, at, code, hint) => {

@@ -87,8 +87,7 @@ export class Call {
     window.enter(ticket);
     try {
       if (!ticket.isAdmitted) {
-        const lastMs =
-          this.#deadlineMs - SENDING_SHARE * Math.min(this.#timeoutMs, timeoutMsDefault);
+        const lastMs = this.#lastSendingMs;
         await this.#until(() => ticket.isAdmitted, lastMs);
         if (!ticket.isAdmitted || realTimers.nowMs() > lastMs) {
           const message = 'the call was not sent, because too many earlier calls are open';
@@ -137,6 +136,10 @@ export class Call {
     return this.#deadlineMs - realTimers.nowMs();
   }
 
+  get #lastSendingMs(): number {
+    return this.#deadlineMs - SENDING_SHARE * Math.min(this.#timeoutMs, timeoutMsDefault);
+  }
+
   get #hasNewLeader(): boolean {
     return this.#nodes.route(this.group).term > this.#term;
   }
@@ -155,7 +158,9 @@ export class Call {
       this.#term = route.term;
       const addresses = endpoint === undefined ? route.addresses : [endpoint];
       const address = addresses.find((one) => !tried.has(one));
-      if (this.#leftMs <= 0 || (address === undefined && !retry)) {
+      const isRejected = this.#method.effect === 'write' && reported?.outcome === 'notCommitted';
+      const isOver = realTimers.nowMs() >= (isRejected ? this.#lastSendingMs : this.#deadlineMs);
+      if (isOver || (address === undefined && !retry)) {
         throw this.#errorOf(reported ?? timedOut(address ?? ''));
       }
       if (address === undefined) {
@@ -229,15 +234,18 @@ export class Call {
     if (ready !== undefined) return ready;
     try {
       const untilMs = Math.min(realTimers.nowMs() + limitMs, this.#deadlineMs);
-      const channel = await this.#settled(this.#nodes.probe(address), untilMs);
-      if (channel !== undefined) return channel;
+      do {
+        const nextMs = Math.min(untilMs, realTimers.nowMs() + this.#nodes.racingPauseMs(address));
+        const channel = await this.#settled(this.#nodes.probe(address), nextMs);
+        if (channel !== undefined) return channel;
+        this.#nodes.suspect(address);
+      } while (realTimers.nowMs() < untilMs);
     } catch (error) {
       if (error instanceof RpcError) return error;
       if (!this.#mayHaveApplied || this.#cancellation) throw error;
       // The token could not be read, and an earlier attempt decides the outcome.
       return new RpcError(address, 'UNAUTHENTICATED', (error as Error).message);
     }
-    this.#nodes.suspect(address);
     this.#nodes.avoid(address);
     return timedOut(address);
   }
@@ -253,7 +261,9 @@ export class Call {
     const { path, effect } = this.#method;
     const { address, identity, openedMs } = channel;
     const { endpoint, retry = true, onAttempt } = this.#options;
-    const canMove = this.#isRepeatableOn(channel) && this.#nodes.core !== undefined;
+    // Only a core knows of announced pauses, without which a stream would be lost too easily.
+    const canMove =
+      this.#isRepeatableOn(channel) && (this.#nodes.core !== undefined || (retry && !isStream));
     const wasInDoubt = this.#mayHaveApplied;
     const sentMs = realTimers.nowMs();
     onAttempt?.();

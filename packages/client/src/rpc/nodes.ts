@@ -8,7 +8,9 @@ import { Channel, type ChannelSettings } from './channel.js';
 import { RouteError } from './error.js';
 
 /** A silent connection may only be slow, so new ones race it, up to this many in all. */
-const RACING_MAX = 4;
+const RACING_MAX = 16;
+/** Behind a proxy, each new one may reach the same hung node. The pauses grow by this step. */
+const RACING_STEP_MS = 150;
 /** For how long an address comes last after its connection has failed. */
 const AVOIDED_MS = 5_000;
 
@@ -84,6 +86,12 @@ export class Nodes {
     for (const channel of this.#usable(address)) channel.isSuspect = true;
   }
 
+  /** How long a probe may take before the next connection joins a race that has begun. */
+  racingPauseMs(address: string): number {
+    const suspects = this.#usable(address).filter(({ isSuspect }) => isSuspect);
+    return suspects.length * RACING_STEP_MS || Infinity;
+  }
+
   /** A channel that can take a call without a probe. */
   ready(address: string): Channel | undefined {
     return this.#usable(address).find(({ isReady, isSuspect }) => isReady && !isSuspect);
@@ -94,7 +102,9 @@ export class Nodes {
     const usable = this.#usable(address);
     const suspects = usable.filter(({ isSuspect }) => isSuspect);
     let sound = usable.find(({ isSuspect }) => !isSuspect);
-    if (sound === undefined && suspects.length < RACING_MAX) {
+    const dueMs = realTimers.nowMs() - (suspects.length - 1) * RACING_STEP_MS;
+    const isDue = suspects.every(({ openedMs }) => openedMs <= dueMs);
+    if (sound === undefined && isDue && suspects.length < RACING_MAX) {
       sound = new Channel(address, this.#channelSettings);
       this.#channels.add(sound);
     }

@@ -40,6 +40,30 @@ scenario('sends a write that it cannot repeat only to a node that responds', asy
   await pool.unary(WRITE, noBytes, {});
 });
 
+scenario('dials until a proxy chooses a node that responds', async (cluster) => {
+  const [pool, [node]] = [cluster.pool({ core: undefined }), cluster.nodes];
+  const closed = [];
+  node.server.on('session', (session) => {
+    if (node.sessions.length <= 6) node.hung.add(session.on('close', () => closed.push(session)));
+  });
+  // A silent connection would be closed after 10 s.
+  node.server.on(
+    'session',
+    () => node.sessions.length === 7 && (node.closedBefore = closed.length),
+  );
+  await pool.unary(WRITE, noBytes, {});
+  expect(node.closedBefore).toBe(0);
+  await until(() => closed.length === 6);
+});
+
+scenario('without a core, moves a read that its node leaves unanswered', async (cluster) => {
+  const [pool, [node]] = [cluster.pool({ core: undefined }), cluster.nodes];
+  await pool.unary(READ, noBytes, {});
+  node.hung.add(node.sessions[0]);
+  // Any other call would wait for 10 s.
+  await pool.unary(READ, noBytes, { timeoutMs: 10_000 });
+});
+
 scenario('waits for a slow call on a node that responds to probes', async (cluster) => {
   cluster.handle = () => undefined;
   const read = cluster.pool().unary(READ, noBytes, {});

@@ -58,7 +58,7 @@ async function reportsOf(state, ms = 10_000) {
   const health = new NodeHealth(sources, calls);
   health.sample();
   nowMs = ms;
-  const open = (nodeId) => ({
+  const open = ([nodeId]) => ({
     ready: async () => undefined,
     close: () => undefined,
     status: async () => {

@@ -6,7 +6,7 @@ import { readTextFile } from '@cashe/server/calls';
 import { newToken, tokenSha256 } from '@cashe/server/operator';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { reading, readStdin } from '../../io/text-input.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
@@ -26,7 +26,7 @@ import { type PolicyFile, policyJson, policyYaml, readPolicy } from './access-te
 
 export function accessActions(open: OpenCluster, io: Io): AccessActions {
   const edit = async (options: CallOptions & Partial<EditOptions>, change: PolicyEdit) => {
-    const revision = await withNode(open, options, (api) =>
+    const revision = await withCluster(open, options, (api) =>
       applyEdit(api, change, options.restrict !== false),
     );
     return `policy at revision ${revision}\n`;
@@ -45,13 +45,13 @@ export function accessActions(open: OpenCluster, io: Io): AccessActions {
   };
   return {
     getAccess: async (options) => {
-      const { revision, policy } = await withNode(open, options, (api) => api.getAccess());
+      const { revision, policy } = await withCluster(open, options, (api) => api.getAccess());
       await io.write((options.json ? policyJson : policyYaml)(revision, policy));
       return exitCodes.ok;
     },
     setAccess: async (file, options) => {
       const given = await loadPolicy(file, io);
-      const revision = await withNode(open, options, (api) => replace(api, given));
+      const revision = await withCluster(open, options, (api) => replace(api, given));
       await io.write(`policy at revision ${revision}\n`);
       return exitCodes.ok;
     },

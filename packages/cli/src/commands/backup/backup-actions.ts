@@ -8,7 +8,7 @@ import { BackupResponse } from '@cashe/proto';
 import { PartialFile } from '@cashe/server/files';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
-import { isUnavailable, withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { membersBetweenSplits } from '../cluster/split-wait.js';
@@ -40,12 +40,12 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
     const stopListening = unlinkOnSignal(file);
     try {
       await writer.start().catch(cannotWrite);
-      const status = await withNode(openCluster, options, (api) => api.status());
+      const status = await withCluster(openCluster, options, (api) => api.status());
       const { cache, clusterId, groups } = status;
       const nodeBytes = groups.reduce((sum, group) => sum + group.bytes, 0);
       const silenceMs = options.timeoutMs + Math.floor(nodeBytes / snapshotBytesPerMs);
       const access = options.withAccess
-        ? await withNode(openCluster, options, policyWithHashes)
+        ? await withCluster(openCluster, options, policyWithHashes)
         : undefined;
       const saving = { access, writer, progress, cache, clusterId, silenceMs };
       const rewind = writer.mark();
@@ -109,12 +109,6 @@ function unlinkOnSignal(file: PartialFile): () => void {
   return stopListening;
 }
 
-interface SavedGroup {
-  readonly group: number;
-  /** The leader's client address; empty if no leader is known. */
-  readonly address: string;
-}
-
 /**
  * Returns false if a shard was split or merged during the backup, because the keys that moved may
  * then be missing or duplicated, or if a shard could only be saved with half of a transaction.
@@ -128,14 +122,14 @@ async function saveAll(
   const before = await membersBetweenSplits(open, options, io);
   const groups = groupsOf(before);
   let cut: string | undefined = 'new';
-  for (const { group } of groups) {
+  for (const group of groups) {
     const saved: SavedAt | false = await saveGroup(open, options, { group, cut }, saving).catch(
       unlessCutIsLost,
     );
     if (saved === false) return false;
     cut = saved.cut;
   }
-  const after = await withNode(open, options, (api) => api.listMembers());
+  const after = await withCluster(open, options, (api) => api.listMembers());
   // Older releases report no revision, but they only add groups.
   const isSame =
     after.slotsRevision === before.slotsRevision && groupsOf(after).length === groups.length;
@@ -143,15 +137,9 @@ async function saveAll(
 }
 
 /** The groups that hold keys: all except the meta group, unless it is the only group. */
-function groupsOf({ members, replicas }: ListMembersResponse): readonly SavedGroup[] {
+function groupsOf({ replicas }: ListMembersResponse): readonly number[] {
   const groups = [...new Set(replicas.map(({ group }) => group))];
-  return groups
-    .filter((group) => group > 0 || groups.length === 1)
-    .map((group) => {
-      const leader = replicas.find((one) => one.group === group && one.leader);
-      const node = members.find(({ nodeId }) => nodeId === leader?.nodeId);
-      return { group, address: node?.clientAddress ?? '' };
-    });
+  return groups.filter((group) => group > 0 || groups.length === 1);
 }
 
 function splitAgain(): CommandError {
@@ -216,19 +204,14 @@ async function saveGroup(
     throw new CommandError(exitCodes.unavailable, `the backup of group ${group} ended early`);
   };
   for (let attempt = 1; ; attempt += 1) {
-    const members = await withNode(open, options, (api) => api.listMembers());
-    if (members.splitting !== undefined) return false;
-    const leader = groupsOf(members).find((one) => one.group === group)?.address ?? '';
-    const failure = await withNode(open, options, save).then(() => undefined, unlessUnavailable);
+    // The node that has served this linearizable read also gets the backup call.
+    const failure = await withCluster(open, options, async (api) =>
+      (await api.listMembers()).splitting === undefined
+        ? save(api).catch(unlessUnavailable)
+        : false,
+    );
+    if (failure === false) return false;
     if (failure === undefined) return savedAt;
-    // Try the leader directly, because followers of older releases do not forward backup requests.
-    if (leader !== '' && !options.endpoints.includes(leader)) {
-      const api = open(leader, options);
-      const direct = await save(api)
-        .then(() => undefined, unlessUnavailable)
-        .finally(() => api.close());
-      if (direct === undefined) return savedAt;
-    }
     if (attempt === attemptsMax) throw failure;
     await setTimeout(attempt * retryStepMs);
   }
@@ -242,8 +225,9 @@ function summaryOf(message: Uint8Array): BackupSummary {
   }
 }
 
-function unlessUnavailable(error: unknown): unknown {
-  if (isUnavailable(error)) return error;
+function unlessUnavailable(error: unknown): CommandError {
+  const isUnavailable = error instanceof CommandError && error.exitCode === exitCodes.unavailable;
+  if (isUnavailable && error.code !== 'ABORTED') return error;
   throw error;
 }
 

@@ -13,7 +13,7 @@ import {
 import { type BackupEntry, type BackupPart, type CacheSettings, Eviction } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { regroup } from '../cluster/regroup.js';
@@ -71,9 +71,9 @@ export async function restore(
     : undefined;
   const caller = access?.caller ?? options;
   const readSettings = async () =>
-    (await withNode(openCluster, caller, (api) => api.status())).cache;
+    (await withCluster(openCluster, caller, (api) => api.status())).cache;
   const setKeyGroups = (text: string) =>
-    withNode(openCluster, caller, (api) => regroup(api, text, io));
+    withCluster(openCluster, caller, (api) => regroup(api, text, io));
   if (total === 0 && prefix.length > 0) {
     io.printError('cashe: warning: no key of the backup matches --prefix, which is not a pattern');
   }

@@ -4,7 +4,7 @@ import type { AccessPolicy as SavedPolicy } from '@cashe/proto';
 import { tokenSha256 } from '@cashe/server/operator';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { withBinding } from '../access/access-edits.js';
 
@@ -38,9 +38,9 @@ export async function planAccess(
   const policy = policyOf(saved);
   if (isOpenPolicy(policy)) refuse("the backup's policy is open to all; leave out --with-access");
   const anonymous = { ...options, token: undefined };
-  const read = (caller: CallOptions) => withNode(open, caller, (api) => api.getAccess(true));
+  const read = (caller: CallOptions) => withCluster(open, caller, (api) => api.getAccess(true));
   const write = (caller: CallOptions, next: AccessPolicy, revision: number): Promise<number> =>
-    withNode(open, caller, (api) => api.setAccess(next, revision));
+    withCluster(open, caller, (api) => api.setAccess(next, revision));
   const current = await read(options).catch(async (error: unknown) => {
     const isUnknown = error instanceof CommandError && error.code === 'UNAUTHENTICATED';
     const found = isUnknown && !options.tls && (await read(anonymous).catch(() => undefined));

@@ -2,7 +2,7 @@
 import { Member, type StatusResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import type { Actions } from '../../program/actions.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
@@ -36,7 +36,7 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
     status: (options) => showStatus(open, io, options),
     groups: (options) => showGroups(open, io, options),
     members: async (options) => {
-      const { members } = await withNode(open, options, (api) => api.listMembers());
+      const { members } = await withCluster(open, options, (api) => api.listMembers());
       if (options.json) await io.write(membersJson(members));
       else await io.write(membersText(members, await collectSteps(open, options)));
       return exitCodes.ok;
@@ -47,9 +47,9 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
           'leave: several endpoints given; name the node to remove, or pass one --endpoint';
         throw new CommandError(exitCodes.usage, message);
       }
-      const left = await withNode(open, options, async (api) => {
+      const left = await withCluster(open, options, async (api) => {
         const nodeId = id ?? (await api.status()).nodeId;
-        const leave = (): Promise<void> => api.removeMember(nodeId, options.replace);
+        const leave = () => api.removeMember({ nodeId, replace: options.replace });
         await untilLeft({ open, io, options, nodeId, isPatient: options.isPatient }, leave);
         return nodeId;
       });
@@ -60,22 +60,22 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
       return exitCodes.ok;
     },
     readmit: async (id, options) => {
-      await withNode(open, options, (api) => api.readmitMember(id));
+      await withCluster(open, options, (api) => api.readmitMember({ nodeId: id }));
       await io.write(`one new data directory may join as ${id}\n`);
       return exitCodes.ok;
     },
     cordon: async (id, options) => {
-      await withNode(open, options, (api) => api.cordonMember(id));
+      await withCluster(open, options, (api) => api.cordonMember({ nodeId: id }));
       await io.write(`${id} is cordoned: its leaderships and votes move to other nodes\n`);
       return exitCodes.ok;
     },
     uncordon: async (id, options) => {
-      await withNode(open, options, (api) => api.uncordonMember(id));
+      await withCluster(open, options, (api) => api.uncordonMember({ nodeId: id }));
       await io.write(`${id} may lead and vote\n`);
       return exitCodes.ok;
     },
     move: async (group, from, to, options) => {
-      await withNode(open, options, (api) => api.moveReplica({ group, from, to }));
+      await withCluster(open, options, (api) => api.moveReplica({ group, from, to }));
       await io.write(`group ${group} moves from ${from} to ${to}: see cashe groups for progress\n`);
       return exitCodes.ok;
     },
@@ -83,17 +83,17 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
       split(open, io, { group, into, ...(ignoreLearned && { ignoreLearned }) }, options),
     merge: (request, options) => merge(open, io, request, options),
     cancel: async (options) => {
-      const place = await withNode(open, options, async (api) => {
+      const place = await withCluster(open, options, async (api) => {
         const { nextKeyGroups } = (await api.getSettings()).settings;
-        const group = await api.cancelReshard();
+        const { group } = await api.cancelReshard();
         return nextKeyGroups === '' ? `group ${group}` : 'their former shards';
       });
       await io.write(`keys return to ${place}: see cashe groups for progress\n`);
       return exitCodes.ok;
     },
     transfer: async (id, options) => {
-      const leader = await withNode(open, options, (api) =>
-        api.transferLeadership(id ?? '', options.group),
+      const { leader } = await withCluster(open, options, (api) =>
+        api.transferLeadership({ nodeId: id, group: options.group }),
       );
       const who = leader === undefined ? 'leadership transferred' : `${leader.nodeId} leads`;
       await io.write(`${who}\n`);
@@ -114,7 +114,7 @@ async function showGroups(
   const isMetaDown = findOutages(responses, metaLayout(responses)).length > 0;
   const places = isMetaDown
     ? { ...(await localLayout(open, options)), waitsFor: [], progress: undefined }
-    : await withNode(open, options, (api) => api.listMembers());
+    : await withCluster(open, options, (api) => api.listMembers());
   const outages = await confirmedOutages(responses, places, ask);
   await io.write((options.json ? groupsJson : groupsText)(responses, places, outages));
   return outages.length > 0 ? exitCodes.unavailable : exitCodes.ok;

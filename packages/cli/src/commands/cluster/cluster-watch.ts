@@ -1,10 +1,10 @@
 /**
- * Polls a cluster for long-running commands. It reuses connections, prefers the node that responded
- * last, and polls immediately when that node reports a topology change.
+ * Polls a cluster for long-running commands. It reuses connections, and polls immediately when a
+ * node reports a topology change.
  */
+import { errorText } from '@cashe/server/calls';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
-import { messageOf } from '../../connection/with-node.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 
 /** Polling is needed because topology events do not cover everything, such as replica progress. */
@@ -15,14 +15,13 @@ const RESPONSE_MS = 1_000;
 export class ClusterWatch {
   readonly #open: OpenCluster;
   readonly #options: CallOptions;
-  /** Open connections by endpoint. Each successful poll closes those that it did not use. */
+  /** Open connections by their endpoints. Each successful poll closes those that it did not use. */
   readonly #connections = new Map<string, ClusterApi>();
   readonly #used = new Set<string>();
   /** Member addresses to try when none of the given endpoints responds. */
   #known: readonly string[] = [];
-  #lastEndpoint = '';
-  /** The endpoint whose topology stream is open; empty if there is none. */
-  #streamEndpoint = '';
+  /** The key of the connection whose topology stream is open; empty if there is none. */
+  #streamKey = '';
   #cancelStream: () => void = nothing;
   #isChanged = false;
   #isClosed = false;
@@ -37,37 +36,24 @@ export class ClusterWatch {
     return this.#isClosed;
   }
 
-  /**
-   * Runs `run` against one endpoint after another until it succeeds. Throws if no node responds, or
-   * if a node rejects the request.
-   */
+  /** Throws if no node responds, or if a node rejects the request. */
   async poll<T>(run: (open: OpenCluster, options: CallOptions) => Promise<T>): Promise<T> {
+    const endpoints = [...new Set([...this.#options.endpoints, ...this.#known])];
     const timeoutMs = Math.min(this.#options.timeoutMs, RESPONSE_MS);
-    const failures: string[] = [];
-    const { endpoints } = this.#options;
-    for (const endpoint of new Set([this.#lastEndpoint, ...endpoints, ...this.#known])) {
-      if (endpoint === '') continue;
-      try {
-        const seen = await run(this.#connected, {
-          ...this.#options,
-          endpoints: [endpoint],
-          timeoutMs,
-        });
-        this.#lastEndpoint = endpoint;
-        this.#follow(endpoint);
-        this.#closeUnused();
-        return seen;
-      } catch (error) {
-        if (error instanceof CommandError && error.exitCode === exitCodes.refused) throw error;
-        failures.push(messageOf(error));
-      }
+    try {
+      const seen = await run(this.#connected, { ...this.#options, endpoints, timeoutMs });
+      this.#follow(endpoints);
+      this.#closeUnused();
+      return seen;
+    } catch (error) {
+      if (error instanceof CommandError) throw error;
+      throw new CommandError(exitCodes.unavailable, errorText(error));
     }
-    throw new CommandError(exitCodes.unavailable, failures.join('; '));
   }
 
   /** Sets the fallback endpoints. */
   learn(addresses: readonly string[]): void {
-    this.#known = addresses;
+    this.#known = addresses.filter((address) => address !== '');
   }
 
   /** Resolves when the next poll is due, or when the watch is closed. */
@@ -93,35 +79,36 @@ export class ClusterWatch {
     this.#connections.clear();
   }
 
-  readonly #connected: OpenCluster = (endpoint, options) => {
-    const api = this.#connections.get(endpoint) ?? this.#open(endpoint, options);
-    this.#connections.set(endpoint, api);
-    this.#used.add(endpoint);
+  readonly #connected: OpenCluster = (endpoints, options) => {
+    const key = endpoints.join();
+    const api = this.#connections.get(key) ?? this.#open(endpoints, options);
+    this.#connections.set(key, api);
+    this.#used.add(key);
     return { ...api, close: nothing };
   };
 
   #closeUnused(): void {
-    for (const [endpoint, api] of this.#connections) {
-      if (this.#used.has(endpoint)) continue;
+    for (const [key, api] of this.#connections) {
+      if (this.#used.has(key)) continue;
       api.close();
-      this.#connections.delete(endpoint);
+      this.#connections.delete(key);
     }
     this.#used.clear();
   }
 
-  #follow(endpoint: string): void {
-    if (this.#streamEndpoint === endpoint) return;
+  #follow(endpoints: readonly string[]): void {
+    if (this.#streamKey === endpoints.join()) return;
     this.#cancelStream();
-    this.#streamEndpoint = endpoint;
+    this.#streamKey = endpoints.join();
     let isOver = false;
     const changed = (): void => {
       this.#isChanged = true;
       this.#wake();
     };
     const ended = (): void => {
-      if (!isOver) this.#streamEndpoint = '';
+      if (!isOver) this.#streamKey = '';
     };
-    const stop = this.#connected(endpoint, this.#options).watchTopology(changed, ended);
+    const stop = this.#connected(endpoints, this.#options).watchTopology(changed, ended);
     this.#cancelStream = () => {
       isOver = true;
       stop();

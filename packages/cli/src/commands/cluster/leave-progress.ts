@@ -5,7 +5,7 @@ import { quantity } from '@cashe/codec';
 import type { ListMembersResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { ClusterWatch } from './cluster-watch.js';
@@ -23,7 +23,7 @@ interface Leaving {
 const POLL_MS = 1_000;
 
 /** Runs `leave`. If its outcome is unknown, checks the member list to see whether the node left. */
-export async function untilLeft(leaving: Leaving, leave: () => Promise<void>): Promise<void> {
+export async function untilLeft(leaving: Leaving, leave: () => Promise<unknown>): Promise<void> {
   try {
     await (leaving.io.stderrIsTerminal ? withProgress(leaving, leave) : leave());
   } catch (error) {
@@ -38,7 +38,9 @@ async function whileCopying({ open, io, options, nodeId }: Leaving): Promise<voi
   let last = '';
   let untilMs = 0;
   for (;;) {
-    const listed = await withNode(open, options, (api) => api.listMembers()).catch(() => undefined);
+    const listed = await withCluster(open, options, (api) => api.listMembers()).catch(
+      () => undefined,
+    );
     if (listed?.members.some((one) => one.nodeId === nodeId && one.leaving) === false) return;
     const steps = [...(await collectSteps(open, options))];
     const line = steps.map(([id, text]) => `${id} is ${text}`).join('; ');
@@ -58,7 +60,9 @@ async function whileCopying({ open, io, options, nodeId }: Leaving): Promise<voi
  * leaving. Returns false otherwise, or if the member list is unavailable.
  */
 async function hasLeft({ open, options, nodeId }: Leaving): Promise<boolean> {
-  const listed = await withNode(open, options, (api) => api.listMembers()).catch(() => undefined);
+  const listed = await withCluster(open, options, (api) => api.listMembers()).catch(
+    () => undefined,
+  );
   const member = listed?.members.find((one) => one.nodeId === nodeId);
   if (listed === undefined || listed.members.length === 0) return false;
   if (member?.leaving !== true) return member === undefined;
@@ -70,7 +74,7 @@ async function hasLeft({ open, options, nodeId }: Leaving): Promise<boolean> {
 /** Runs `leave` while printing how many replicas have moved and what blocks the rest. */
 async function withProgress(
   { open, io, options, nodeId }: Leaving,
-  leave: () => Promise<void>,
+  leave: () => Promise<unknown>,
 ): Promise<void> {
   const watch = new ClusterWatch(open, options);
   const printing = printProgress(watch, nodeId, io);
@@ -88,7 +92,7 @@ async function printProgress(watch: ClusterWatch, nodeId: string, io: Io): Promi
   while (!watch.isClosed) {
     // Failed polls are ignored, because the result of `leave` is reported in any case.
     const members = await watch
-      .poll((open, via) => withNode(open, via, (api) => api.listMembers()))
+      .poll((open, via) => withCluster(open, via, (api) => api.listMembers()))
       .catch(() => undefined);
     if (members !== undefined && !watch.isClosed) {
       const left = replicasOn(nodeId, members);

@@ -3,7 +3,7 @@ import { quantity } from '@cashe/codec';
 import type { ListMembersResponse, MergeGroupRequest } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { membersBetweenSplits } from './split-wait.js';
@@ -15,7 +15,7 @@ export async function merge(
   options: CallOptions,
 ): Promise<number> {
   const start = async (): Promise<string> => {
-    const { group, into } = await withNode(open, options, (api) => api.mergeGroup(named));
+    const { group, into } = await withCluster(open, options, (api) => api.mergeGroup(named));
     return `keys of group ${group} move to group ${into}`;
   };
   if (shards === 0) {

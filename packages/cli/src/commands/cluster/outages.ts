@@ -3,7 +3,7 @@ import { initialSlots, SLOT_COUNT, unpackSlots } from '@cashe/codec';
 import { MemberRole, ReplicaPlace, Role, type StatusResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 
 /** Where replicas and slots are. Both `ListMembers` and `WatchTopology` report this. */
 export interface Layout {
@@ -34,7 +34,7 @@ export function metaLayout(responses: readonly StatusResponse[]): Layout {
 
 /** The layout as one node knows it. Unlike `ListMembers`, this needs no leader. */
 export function localLayout(open: OpenCluster, options: CallOptions): Promise<Layout> {
-  return withNode(open, options, (api) => {
+  return withCluster(open, options, (api) => {
     let stop: (() => void) | undefined;
     let timer: NodeJS.Timeout | undefined;
     return new Promise<Layout>((resolve, reject) => {

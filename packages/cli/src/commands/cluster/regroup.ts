@@ -8,8 +8,8 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 type Api = Pick<ClusterApi, 'changeSettings' | 'getSettings' | 'listMembers'>;
 
 const POLL_MS = 500;
-/** The command stops waiting after this many polls without progress. */
-const STALLED_POLLS_MAX = 240;
+/** The command stops waiting after this time without progress. */
+const STALLED_MS = 120_000;
 
 /** Shows the progress on a terminal. Resolves to the settings once the groups are in effect. */
 export async function regroup(
@@ -26,7 +26,7 @@ export async function regroup(
   });
   const wanted = keyGroups || NO_KEY_GROUPS;
   let line = 'the cluster does not respond';
-  for (let stalled = 0; stalled < STALLED_POLLS_MAX; stalled++) {
+  for (let movedMs = performance.now(); performance.now() - movedMs < STALLED_MS; ) {
     const changed = await (failure
       ? sleep(POLL_MS)
       : Promise.race([response, sleep(POLL_MS, undefined, { ref: false })]));
@@ -39,7 +39,7 @@ export async function regroup(
       throw new CommandError(exitCodes.refused, message, { cause: failure });
     }
     const news = (await api.listMembers().catch(() => undefined))?.waitsFor[0] ?? line;
-    if (news !== line || failure === undefined) stalled = 0;
+    if (news !== line || failure === undefined) movedMs = performance.now();
     if (news !== line && io.stderrIsTerminal) io.printError(`waiting: ${news}`);
     line = news;
   }

@@ -3,7 +3,7 @@ import { durationText } from '@cashe/codec';
 import { PlanSplitResponse, type SplitGroupRequest } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { sizeText } from '../../io/size-text.js';
 import { table } from '../../io/table.js';
@@ -17,16 +17,16 @@ export async function split(
   options: CallOptions & SplitOptions,
 ): Promise<number> {
   if (options.dryRun) {
-    const plan = await withNode(open, options, (api) => api.planSplit(request));
+    const plan = await withCluster(open, options, (api) => api.planSplit(request));
     const json = (): string => `${JSON.stringify(PlanSplitResponse.toJSON(plan), null, 2)}\n`;
     await io.write(options.json ? json() : planText(plan));
     return exitCodes.ok;
   }
   if (options.json) throw new CommandError(exitCodes.usage, 'split: --json needs --dry-run');
-  const { failures, groups } = await withNode(open, options, async (api) => {
-    // Earlier releases have no plan, and the split reports any other error.
+  const { failures, groups } = await withCluster(open, options, async (api) => {
+    // The split reports any error.
     const plan = await api.planSplit(request).catch(() => undefined);
-    return { failures: plan?.failures ?? [], groups: await api.splitGroup(request) };
+    return { failures: plan?.failures ?? [], ...(await api.splitGroup(request)) };
   });
   const to = groups.length === 1 ? `group ${groups[0]}` : `groups ${groups.join(', ')}`;
   await io.write(`keys of group ${request.group} move to ${to}: see cashe groups for progress\n`);

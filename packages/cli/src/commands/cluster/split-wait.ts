@@ -3,7 +3,7 @@ import { quantity } from '@cashe/codec';
 import type { ListMembersResponse } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { ClusterWatch } from './cluster-watch.js';
@@ -17,7 +17,7 @@ export async function membersBetweenSplits(
   options: CallOptions,
   io: Io,
 ): Promise<ListMembersResponse> {
-  const first = await withNode(open, options, (api) => api.listMembers());
+  const first = await withCluster(open, options, (api) => api.listMembers());
   if (first.splitting === undefined) return first;
   const watch = new ClusterWatch(open, options);
   let lastLine = '';
@@ -25,7 +25,7 @@ export async function membersBetweenSplits(
   try {
     for (;;) {
       const members = await watch
-        .poll((through, via) => withNode(through, via, (api) => api.listMembers()))
+        .poll((through, via) => withCluster(through, via, (api) => api.listMembers()))
         .catch(unlessRejected);
       if (members !== undefined && members.splitting === undefined) return members;
       const news = members === undefined ? lastLine : lineOf(members);

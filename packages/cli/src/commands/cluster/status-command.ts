@@ -2,9 +2,10 @@
 
 import { printable, quantity } from '@cashe/codec';
 import { Role, StatusResponse } from '@cashe/proto';
+import { errorText } from '@cashe/server/calls';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
-import { messageOf, withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { exitCodes } from '../../program/exit-codes.js';
 import {
@@ -42,7 +43,7 @@ export interface StatusFlags {
   readonly replicas: boolean;
   /** Refreshes the output until the process is interrupted. */
   readonly watch: boolean;
-  /** The exit code ignores what the nodes report about their health, as in release 0.5.0. */
+  /** The exit code ignores what the nodes report about their health. */
   readonly ignoreHealth?: boolean | undefined;
   /** Waits up to this many seconds for the cluster to be ready. */
   readonly wait?: number | undefined;
@@ -98,7 +99,7 @@ async function watchStatus(
         })
         .catch((error: unknown) => {
           if (isFirst) throw error;
-          return { error: messageOf(error) };
+          return { error: errorText(error) };
         });
       isFirst = false;
       if ('reports' in seen) watch.learn(seen.reports.map(({ clientAddress }) => clientAddress));
@@ -148,17 +149,17 @@ export async function collectStatus(
   open: OpenCluster,
   options: CallOptions,
 ): Promise<NodeReport[]> {
-  return withNode(open, options, async (entry) => {
+  return withCluster(open, options, async (entry) => {
     const first = await entry.status();
     const others = first.members.filter(({ nodeId }) => nodeId !== first.nodeId);
     const queries = others.slice(0, membersQueriedMax).map(async (member): Promise<NodeReport> => {
       const { nodeId, clientAddress } = member;
-      const api = open(clientAddress, options);
+      const api = open([clientAddress], options);
       try {
         const response = await memberStatus(nodeId, first.clusterId, api, entry);
         return { nodeId, clientAddress, response };
       } catch (error) {
-        return { nodeId, clientAddress, response: { error: messageOf(error) } };
+        return { nodeId, clientAddress, response: { error: errorText(error) } };
       } finally {
         api.close();
       }
@@ -257,9 +258,9 @@ async function rebalancingText(
   if (leaderOf(responses) === undefined)
     return 'rebalancing state unknown: the meta group has no leader';
   try {
-    return movesText(responses, await withNode(open, options, (api) => api.listMembers()));
+    return movesText(responses, await withCluster(open, options, (api) => api.listMembers()));
   } catch (error) {
-    return `rebalancing state unknown: ${messageOf(error)}`;
+    return `rebalancing state unknown: ${errorText(error)}`;
   }
 }
 

@@ -1,7 +1,7 @@
 /** `cashe status --wait`: polls until the cluster is ready for a node to be restarted. */
 import { setTimeout } from 'node:timers/promises';
+import { errorText } from '@cashe/server/calls';
 import { tlsHint } from '../../connection/tls-hint.js';
-import { messageOf } from '../../connection/with-node.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { leaderOf, type NodeReport, responsesOf } from './cluster-text.js';
@@ -35,7 +35,7 @@ export async function waitForCluster<Seen extends Polled>(
       if (pending === undefined || isOver()) return { seen, pending };
     } catch (error) {
       if (isOver() || isPermanent(error)) throw error;
-      pending = messageOf(error);
+      pending = errorText(error);
     }
     if (pending !== printed.pending && performance.now() - printed.atMs >= PROGRESS_MS) {
       printed = { pending, atMs: performance.now() };

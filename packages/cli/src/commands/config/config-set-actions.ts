@@ -2,7 +2,7 @@ import { formatVersionOf, KeyGroups, type Settings, type SettingsChanges } from 
 import { type ConfigureNodeResponse, LogLevel } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
-import { withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { table } from '../../io/table.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
@@ -29,7 +29,7 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
       );
       const selected = key === undefined ? listed : [settableOf(key)];
       if (selected.some(({ scope }) => scope === 'node')) requireOneNode(options, 'query');
-      const lines = await withNode(open, options, (api) => linesOf(api, selected));
+      const lines = await withCluster(open, options, (api) => linesOf(api, selected));
       const [first] = lines;
       if (options.json) await io.write(`${JSON.stringify(lines, null, 2)}\n`);
       else if (key !== undefined) await io.write(`${first?.value}\n`);
@@ -44,13 +44,13 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
       const shown = `${settable.key} = ${settable.format(value)}`;
       if (settable.scope === 'node') {
         requireOneNode(options, 'change');
-        const { nodeId } = await withNode(open, options, (api) =>
+        const { nodeId } = await withCluster(open, options, (api) =>
           api.configureNode(settable.request(value)),
         );
         await io.write(`${shown} on ${nodeId}, until it stops\n`);
         return exitCodes.ok;
       }
-      const { revision } = await withNode(open, options, async (api) => {
+      const { revision } = await withCluster(open, options, async (api) => {
         const changes = settable.changes(value);
         await requireKnown(api, key, changes);
         if (changes.slotHash === 'redis' && !options.force) await requireNoOlderSdks(api);
@@ -77,7 +77,7 @@ async function withAdded(
     throw new CommandError(exitCodes.usage, 'config: --add works only with cluster.key_groups');
   }
   const given = KeyGroups.parse(String(settable.parse(word)));
-  const { settings } = await withNode(open, options, (api) => api.getSettings());
+  const { settings } = await withCluster(open, options, (api) => api.getSettings());
   const present = KeyGroups.parse(settings.keyGroups);
   const added = given.patterns.filter((patterns) => !present.keepsTogether(patterns));
   return [settings.keyGroups, new KeyGroups(added).text].filter(Boolean).join(', ') || word;

@@ -1,8 +1,9 @@
 /** `cashe top`: polls the cluster overview, and draws it or prints it. */
 import { setTimeout } from 'node:timers/promises';
 import type { GetOverviewResponse } from '@cashe/proto';
+import { errorText } from '@cashe/server/calls';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
-import { messageOf, withNode } from '../../connection/with-node.js';
+import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
 import { FullScreen } from './full-screen.js';
@@ -11,8 +12,8 @@ import { totalOf } from './top-lists.js';
 import { topLines } from './top-text.js';
 
 const POLL_MS = 1_000;
-/** The request timeout. It exceeds the time that the queried node waits for another member. */
-const RESPONSE_MS = 3_000;
+/** The request timeout. One node gets half, which exceeds its own wait for another member. */
+const RESPONSE_MS = 5_000;
 const SPARKLINE_SECONDS = 60;
 const SAMPLE_KEYS_MIN = 10_000;
 const PRINTED_SIZE = { columns: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
@@ -92,63 +93,41 @@ function jsonOf(seen: Seen): string {
   return `${escaped}\n`;
 }
 
-function explainOldNode(error: unknown): never {
-  if (!(error instanceof CommandError && error.code === 'UNIMPLEMENTED')) throw error;
-  if (error.message.includes('Raft port')) throw error;
-  const advice = "this node's release has no overview: use an upgraded node, or cashe status";
-  throw new CommandError(error.exitCode, `${error.message}; ${advice}`);
-}
-
-/** Keeps one connection, and fails over to the other endpoints and members when it fails. */
+/** Keeps one connection, which can also use the members that the first response lists. */
 class Poller {
   readonly #open: OpenCluster;
   readonly #options: TopOptions;
   readonly #closed = new AbortController();
-  #endpoints: readonly string[];
   #api: ClusterApi | undefined;
-  #clusterId = '';
   #polledMs = 0;
 
   constructor(open: OpenCluster, options: TopOptions) {
     this.#open = open;
     this.#options = options;
-    this.#endpoints = options.endpoints;
   }
 
   async first(): Promise<GetOverviewResponse> {
-    const overview = await withNode(this.#open, this.#options, (api) => this.#send(api)).catch(
-      explainOldNode,
-    );
-    const members = overview.nodes.map(({ clientAddress }) => clientAddress);
-    this.#endpoints = [...new Set([...this.#endpoints, ...members])];
-    this.#clusterId = overview.clusterId;
+    const overview = await withCluster(this.#open, this.#options, (api) => this.#send(api));
+    const members = overview.nodes.flatMap(({ clientAddress }) => clientAddress || []);
+    this.#api = this.#open([...new Set([...this.#options.endpoints, ...members])], {
+      ...this.#options,
+      timeoutMs: Math.min(this.#options.timeoutMs, RESPONSE_MS),
+      // Behind a port mapping, a member's advertised address may lead to another cluster.
+      clusterId: overview.clusterId || undefined,
+    });
     return overview;
   }
 
   async next(): Promise<Seen> {
-    const { signal } = this.#closed;
     const waitMs = Math.max(0, this.#polledMs + POLL_MS - performance.now());
-    await setTimeout(waitMs, undefined, { signal });
-    const timeoutMs = Math.min(this.#options.timeoutMs, RESPONSE_MS);
-    const failures: string[] = [];
-    while (failures.length < this.#endpoints.length) {
-      signal.throwIfAborted();
-      const [endpoint = '', ...others] = this.#endpoints;
-      this.#api ??= this.#open(endpoint, { ...this.#options, timeoutMs });
-      try {
-        const overview = await this.#send(this.#api);
-        // Behind a port mapping, a member's advertised address may lead to another cluster.
-        if (this.#clusterId === '' || overview.clusterId === this.#clusterId) return overview;
-        failures.push(`${endpoint}: the node belongs to another cluster`);
-      } catch (error) {
-        if (error instanceof CommandError && error.exitCode === exitCodes.refused) throw error;
-        failures.push(messageOf(error));
-      }
-      this.#api.close();
-      this.#api = undefined;
-      this.#endpoints = [...others, endpoint];
+    await setTimeout(waitMs, undefined, { signal: this.#closed.signal });
+    try {
+      return await this.#send(this.#api!);
+    } catch (error) {
+      const isRejected = error instanceof CommandError && error.exitCode === exitCodes.refused;
+      if (isRejected && !error.message.includes('CLUSTER_MISMATCH')) throw error;
+      return { error: errorText(error) };
     }
-    return { error: failures.join('; ') };
   }
 
   close(): void {

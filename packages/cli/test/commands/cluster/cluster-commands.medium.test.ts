@@ -223,6 +223,14 @@ describe('status', () => {
     expect(code).toBe(1);
   });
 
+  it('prefers an endpoint that knows a leader', async () => {
+    const io = fakeIo();
+    const waiting = StatusResponse.create({ nodeId: 'new', waitingFor: 'a leader' });
+    const options = call(await play({ status: () => waiting }), await pair(true));
+    expect(await clusterActions(openCluster, io).status({ ...options, ...plain })).toBe(0);
+    expect(io.out.join('')).toContain('cluster c1, leader a, 2 nodes');
+  });
+
   it('tries the next endpoint if one is down, and exits with 3 if all are', async () => {
     const io = fakeIo();
     const { status: show } = clusterActions(openCluster, io);
@@ -326,6 +334,19 @@ describe('leave', () => {
     const endpoint = await play({ removed, status: () => here });
     await clusterActions(openCluster, fakeIo()).leave(undefined, gone(endpoint));
     expect(removed).toEqual(['raft1']);
+  });
+
+  it.each([
+    [status.UNAVAILABLE, 'not_committed', ['a']],
+    [status.UNAVAILABLE, 'unknown', []],
+    [status.FAILED_PRECONDITION, 'not_committed', []],
+  ])('after status %s with outcome %s, asks the next node for %j', async (code, outcome, ids) => {
+    const removed: string[] = [];
+    const first = await play({ rejection: { code, details: 'failed', outcome } });
+    const options = gone(first, await play({ removed }));
+    const leaving = clusterActions(openCluster, fakeIo()).leave('a', options);
+    await leaving.catch(() => undefined);
+    expect(removed).toEqual(ids);
   });
 
   it('does not guess which of several endpoints is meant', async () => {

@@ -60,7 +60,7 @@ const replicas = [
 ];
 
 function opened(listMembers: () => Promise<ListMembersResponse>): OpenCluster {
-  return (endpoint) => {
+  return ([endpoint]) => {
     const api: Partial<ClusterApi> = {
       ready: async () => undefined,
       status: async () => responses.get(endpoint) ?? Promise.reject(new Error('it is silent')),

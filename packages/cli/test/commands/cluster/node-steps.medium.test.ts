@@ -12,7 +12,7 @@ const step = { step: 'receiving a snapshot', percent: 42, remainingMs: 34_500 };
 const text = 'receiving a snapshot (42 %, 35 s left)';
 const options = { endpoints: ['a'], timeoutMs: 1_000, json: false };
 
-const open: OpenCluster = (address) => {
+const open: OpenCluster = ([address]) => {
   const api: Partial<ClusterApi> = {
     ready: async () => undefined,
     listMembers: async () => ListMembersResponse.create({ members }),

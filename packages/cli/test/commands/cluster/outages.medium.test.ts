@@ -34,7 +34,7 @@ function cluster({
     return { nodeId, clientAddress: nodeId, role };
   });
   const metaLeader = () => Object.keys(roles).find((nodeId) => roles[nodeId][0] === Role.LEADER);
-  const open = (nodeId) => ({
+  const open = ([nodeId]) => ({
     ready: async () => onConnect(),
     close: () => undefined,
     status: async () => {

@@ -11,14 +11,16 @@ const members = ['a', 'b'].map((nodeId) => Member.create({ nodeId, clientAddress
 /** Two fake nodes whose entry counts the test can raise. */
 class FakeCluster {
   readonly silent = new Set<string>();
-  /** The topology listener of each node. */
+  /** The topology listener of each connection. */
   readonly reported = new Map<string, () => void>();
   connections = 0;
   entries = 1;
 
-  readonly open: OpenCluster = (endpoint) => {
+  readonly open: OpenCluster = (endpoints) => {
     this.connections += 1;
+    const choose = (): string => endpoints.find((one) => !this.silent.has(one)) ?? endpoints[0]!;
     const response = async (): Promise<StatusResponse> => {
+      const endpoint = choose();
       if (this.silent.has(endpoint)) throw new Error(`${endpoint} is silent`);
       const group = GroupStatus.create({ role: Role.LEADER, entries: this.entries, leader });
       const uptimeMs = Math.ceil(performance.now());
@@ -29,8 +31,8 @@ class FakeCluster {
       ready: async () => void (await response()),
       status: response,
       watchTopology: (changed, _ended) => {
-        this.reported.set(endpoint, changed);
-        return () => this.reported.delete(endpoint);
+        this.reported.set(endpoints.join(), changed);
+        return () => this.reported.delete(endpoints.join());
       },
       close: () => {
         this.connections -= 1;
@@ -96,7 +98,7 @@ describe('status --watch', () => {
     expect(await nodes.watch(io)).toBe(0);
     expect(io.out[1]).toMatch(/^a \(a\): a is silent$/m);
     expect(io.out[1]).toMatch(/^b +b +leader /m);
-    expect(io.out[2]).toBe('\nno node responds: b is silent; a is silent\n');
+    expect(io.out[2]).toBe('\nno node responds: a is silent\n');
     expect(io.out[3]).toMatch(/^a +a +leader /m);
   });
 
