@@ -34,8 +34,6 @@ const BYTES_PER_COUNTED = STORED_PER_COUNTED + COPIES_PER_COUNTED + WORKING_PER_
  * (memory - 256 MiB - `raft.tail_bytes_max`) / 2.5, and at least 8 MiB.
  */
 const FORMER_BYTES_PER_COUNTED = 2.5;
-/** A limit above this part of the former budget was probably chosen because no more was allowed. */
-const FORMER_PART_MIN = 0.75;
 /** The minimum budget, so that a node with very little memory still starts. */
 const BUDGET_BYTES_MIN = 8 * MIB;
 /**
@@ -150,20 +148,6 @@ export function valueBytesFor(budgetBytes: number): number {
 /** The default `cache.max_bytes` for a cluster that this node bootstraps. */
 export function defaultBytesMax(memory: NodeMemory, tailBytesMax: number): number {
   return wholeMebibytes(memoryBudgetIn(defaultShare(memory), tailBytesMax));
-}
-
-/**
- * If `bytesMax` is about the default or the maximum that this node had before release 0.5.0,
- * returns the one that it has now. Otherwise returns 0: the operator chose the limit freely.
- */
-export function raisedBytesMax(memory: NodeMemory, tailBytesMax: number, bytesMax: number): number {
-  const base = [defaultShare(memory), memory.bytes].find((bytes) => {
-    const former = formerBudgetIn(bytes, tailBytesMax);
-    return bytesMax <= former && bytesMax > former * FORMER_PART_MIN;
-  });
-  if (base === undefined) return 0;
-  const raised = wholeMebibytes(memoryBudgetIn(base, tailBytesMax));
-  return raised > formerBudgetIn(base, tailBytesMax) ? raised : 0;
 }
 
 function wholeMebibytes(bytes: number): number {

@@ -14,7 +14,7 @@ import {
 import type { LuaEngine } from '@cashe/lua';
 import { defaultGrpcLimits, type GrpcLimits } from '../config/grpc-limits.js';
 import { ioThreadCount } from '../config/io-threads.js';
-import { defaultBytesMax, type NodeMemory, nodeMemory, raisedBytesMax } from '../config/memory.js';
+import { defaultBytesMax, type NodeMemory, nodeMemory } from '../config/memory.js';
 import type { NodeOptions } from '../config/options.js';
 import { GrpcServer } from '../frontends/grpc/grpc-server.js';
 import { NodeConfiguration } from '../frontends/grpc/node-configuration.js';
@@ -326,13 +326,6 @@ export class NodeServices {
     });
   }
 
-  /** For a cluster that an earlier release sized, maps `cache.max_bytes` to a higher one or 0. */
-  suggestion(): ((bytesMax: number) => number) | undefined {
-    const format = this.state.admission?.genesis.formatVersion;
-    if (format === undefined || format >= FeatureFormat.fullMemory) return undefined;
-    return (bytesMax) => raisedBytesMax(this.memory, this.options.raft.tailBytesMax, bytesMax);
-  }
-
   status(): NodeView {
     const { members: records, replicas } = this.calls.topology();
     // Prefer the addresses from peer handshakes. The replicated membership records can be stale,
@@ -365,7 +358,6 @@ export class NodeServices {
       members,
       replicas,
       settings: this.state.cluster?.settings(),
-      suggestedBytesMax: this.suggestion()?.(this.state.cluster?.settings().bytesMax ?? 0) ?? 0,
       uptimeMs: Math.round(realClock.nowMs() - this.#startedMs),
       health: () => this.#health.of(view, realClock.wallMs()),
       resources: () => this.#resources.of(view, realClock.wallMs()),

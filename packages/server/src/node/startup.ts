@@ -277,7 +277,6 @@ export class Startup {
       log,
       pausing: this.#pausing,
       shardCount: () => calls.groupsWith(undefined).length,
-      suggest: this.#node.suggestion(),
       onPolicySettled: () => {
         calls.awaitsPolicy = false;
       },

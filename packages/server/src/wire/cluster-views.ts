@@ -41,7 +41,6 @@ export function statusResponse({ node, limits, version }: StatusParts): StatusRe
     members: node.members.map(memberMessage),
     limits: limits === undefined ? undefined : limitsMessage(limits),
     cache: node.settings === undefined ? undefined : cacheSettings(node.settings),
-    suggestedBytesMax: node.suggestedBytesMax || undefined,
     uptimeMs: Math.floor(node.uptimeMs),
     health: healthMessage(node),
     resources: node.resources?.(),

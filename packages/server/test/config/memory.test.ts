@@ -9,7 +9,6 @@ import {
   memoryWithin,
   nodeMemory,
   payloadBytesIn,
-  raisedBytesMax,
   valueBytesFor,
 } from '../../src/config/memory.js';
 import { resolveOptions } from '../../src/config/resolve.js';
@@ -48,14 +47,6 @@ describe('the memory budget', () => {
       expect(defaultIn(bytes)).toBeGreaterThanOrEqual(counted);
       expect(defaultIn(bytes - MIB)).toBeLessThan(counted);
     }
-  });
-
-  it('suggests a higher limit only in place of a former default or maximum', () => {
-    const raised = (mib: number, isOwn: boolean, limitMib: number): number =>
-      raisedBytesMax({ bytes: mib * MIB, isOwn }, tail, limitMib * MIB) / MIB;
-    expect([100, 256, 281, 300].map((mib) => raised(1024, true, mib))).toEqual([0, 465, 465, 0]);
-    expect([281, 600, 1510].map((mib) => raised(4096, false, mib))).toEqual([465, 0, 2699]);
-    expect(raised(384, true, 25)).toBe(0);
   });
 
   it('allows the largest values on nodes that allow the largest commands', () => {

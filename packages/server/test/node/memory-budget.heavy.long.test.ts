@@ -107,27 +107,3 @@ describe('a cluster of nodes with little memory', () => {
     expect(await sdk[0].get('k')).toHaveLength(value.length);
   });
 });
-
-it('suggests a higher limit for a cluster that an earlier release sized', async () => {
-  const dataDir = await mkdtemp(join(tmpdir(), 'cashe-release-'));
-  try {
-    await unpack('release-691a5c2f/evicting', dataDir);
-    const suggestion = async (node: RunningNode) =>
-      (await (await place.client(node)).admin.status({})).suggestedBytesMax;
-    const options = { id: 'old', dataDir, ...having(1024) };
-    const before = await place.node(options);
-    expect(await suggestion(before)).toBeUndefined();
-    await setBytesMax(before, 281 * MIB);
-    await before.stop();
-    const log = fakeLogger();
-    const node = await place.node({ ...options, log });
-    const isLogged = () => log.lines.some((line) => line.includes('set cache.max_bytes 465MiB'));
-    await until(isLogged, 'the suggestion');
-    expect(await suggestion(node)).toBe(465 * MIB);
-    await setBytesMax(node, 465 * MIB);
-    expect(await suggestion(node)).toBeUndefined();
-  } finally {
-    await place.end();
-    await rm(dataDir, { recursive: true, force: true });
-  }
-});

@@ -3,7 +3,7 @@
 import { constants } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { quantity } from '@cashe/codec';
-import type { AccessPolicy, CacheSettings, ListMembersResponse } from '@cashe/proto';
+import type { AccessPolicy, ListMembersResponse } from '@cashe/proto';
 import { BackupResponse } from '@cashe/proto';
 import { PartialFile } from '@cashe/server/files';
 import type { CallOptions } from '../../connection/call-options.js';
@@ -41,13 +41,13 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
     try {
       await writer.start().catch(cannotWrite);
       const status = await withCluster(openCluster, options, (api) => api.status());
-      const { cache, clusterId, groups } = status;
+      const { clusterId, groups } = status;
       const nodeBytes = groups.reduce((sum, group) => sum + group.bytes, 0);
       const silenceMs = options.timeoutMs + Math.floor(nodeBytes / snapshotBytesPerMs);
       const access = options.withAccess
         ? await withCluster(openCluster, options, policyWithHashes)
         : undefined;
-      const saving = { access, writer, progress, cache, clusterId, silenceMs };
+      const saving = { access, writer, progress, clusterId, silenceMs };
       const rewind = writer.mark();
       for (let attempt = 1; !(await saveAll(openCluster, options, io, saving)); attempt += 1) {
         if (attempt === attemptsMax) throw splitAgain();
@@ -130,7 +130,6 @@ async function saveAll(
     cut = saved.cut;
   }
   const after = await withCluster(open, options, (api) => api.listMembers());
-  // Older releases report no revision, but they only add groups.
   const isSame =
     after.slotsRevision === before.slotsRevision && groupsOf(after).length === groups.length;
   return isSame && after.splitting === undefined;
@@ -151,8 +150,6 @@ interface Saving {
   readonly access: AccessPolicy | undefined;
   readonly writer: BackupFormat;
   readonly progress: Progress;
-  /** The cluster's settings, for a leader whose release does not send them. */
-  readonly cache: CacheSettings | undefined;
   /**
    * The id of the cluster being backed up. Each shard's response must match it, because behind a
    * port mapping a leader's advertised address may lead to another cluster.
@@ -176,7 +173,7 @@ async function saveGroup(
   open: OpenCluster,
   options: CallOptions,
   { group, cut }: SavedAt & { readonly group: number },
-  { access, writer, progress, cache, clusterId, silenceMs }: Saving,
+  { access, writer, progress, clusterId, silenceMs }: Saving,
 ): Promise<SavedAt | false> {
   const savedAt = { cut };
   const [rewind, entries] = [writer.mark(), progress.entries];
@@ -191,7 +188,6 @@ async function saveGroup(
       }
       let saved = message;
       if (part?.$case === 'start') {
-        part.value.cache ??= cache;
         part.value.access = access;
         savedAt.cut = part.value.cut;
         saved = BackupResponse.encode({ part }).finish();

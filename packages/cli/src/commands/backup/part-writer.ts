@@ -111,10 +111,7 @@ function inSmallerLayout(destination: Destination): Destination {
       const isFirst = unit.isTransaction && unit.commands[0]?.[0] === 'DEL';
       if (!isFirst) return destination.write(unit, database, key);
       const commands = [...unit.commands, ['CASHE.SMALLEST']];
-      const reply = await destination.write({ ...unit, commands }, database, key);
-      // An older release does not know that command.
-      const isUnknown = /unknown command/.test(errorTextOf(reply ?? null) ?? '');
-      return isUnknown ? destination.write(unit, database, key) : reply;
+      return destination.write({ ...unit, commands }, database, key);
     },
   };
 }

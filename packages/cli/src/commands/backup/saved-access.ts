@@ -19,9 +19,7 @@ interface AccessPlan {
 }
 
 export async function policyWithHashes(api: ClusterApi): Promise<SavedPolicy> {
-  const { policy } = await api.getAccess(true);
-  if (policy.tokens.every(({ sha256 }) => sha256 !== '')) return policyMessage(policy);
-  return refuse('--with-access needs release 0.8.0 on the nodes, which sent no token hashes');
+  return policyMessage((await api.getAccess(true)).policy);
 }
 
 /**
@@ -76,11 +74,10 @@ export async function planAccess(
 }
 
 function tokensOnlyIn(policy: AccessPolicy, other: AccessPolicy): string[] {
-  // Nodes before 0.8.0 send no hashes.
   const lost = policy.tokens.filter(
     ({ name, sha256 }) =>
       !other.tokens.some(
-        (one) => one.name === name && (!sha256 || !one.sha256 || one.sha256 === sha256),
+        (one) => one.name === name && one.sha256 === sha256,
       ),
   );
   return [...new Set(lost.map(({ name }) => name))];

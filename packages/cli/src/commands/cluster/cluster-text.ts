@@ -11,7 +11,6 @@ import {
   roleToJSON,
   type StatusResponse,
 } from '@cashe/proto';
-import { cacheLimitText } from '../../compat/cache-limit-text.js';
 import { cachingLines } from '../../compat/caching-text.js';
 import { table } from '../../io/table.js';
 import { type Tolerance, toleranceText } from './failure-tolerance.js';
@@ -159,8 +158,6 @@ function summary(reports: readonly NodeReport[]): string {
     );
     lines.push(settingsText(best));
     lines.push(...keptFormatLines(responses), ...cachingLines(responses));
-    const raise = cacheLimitText(responses);
-    if (raise !== '') lines.push(raise);
     const held = heldSplits(best, hasSeveralShards(reports));
     if (held !== undefined && unusedNodes(best, 1) > 0) lines.push(heldSplitsText(held));
     const suggested = best.cache?.suggestedKeyGroups;

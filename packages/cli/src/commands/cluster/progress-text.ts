@@ -51,11 +51,6 @@ function settledText(
   return `held: ${effect} until the cluster splits; ${held.release}`;
 }
 
-/** Progress bars for an unsharded cluster, in which only lagging nodes receive snapshots. */
-export function snapshotsText(responses: readonly StatusResponse[]): string {
-  return barsText(arrivals(responses, [])).join('\n');
-}
-
 /** True if the replica is still catching up, or has not joined its Raft group yet. */
 export function isArriving(replica: ReplicaPlace, all: readonly ReplicaPlace[]): boolean {
   const { group, leaving, role } = replica;
@@ -88,21 +83,13 @@ function totals({ progress }: Moves): readonly Bar[] {
   ];
 }
 
-/** Bars for new replicas, and for lagging replicas that are receiving a snapshot. */
+/** Bars for new replicas. A lagging one has a line with its node's step instead. */
 function arrivals(
   responses: readonly StatusResponse[],
   replicas: readonly ReplicaPlace[],
 ): readonly Bar[] {
-  // A node that reports its steps has a line for each, so only older releases need a bar.
-  const behind = responses.flatMap(({ groups, nodeId, steps }) => {
-    const own = groups.filter(({ arriving }) => arriving !== undefined && steps.length === 0);
-    return own.map(({ group }) => ({ group, nodeId }));
-  });
-  const all = [...replicas.filter((replica) => isArriving(replica, replicas)), ...behind];
-  const first = all.filter(({ group, nodeId }, at) => {
-    return all.findIndex((one) => one.group === group && one.nodeId === nodeId) === at;
-  });
-  return first.slice(0, ARRIVALS_MAX).map((one) => arrival(one, responses));
+  const arriving = replicas.filter((replica) => isArriving(replica, replicas));
+  return arriving.slice(0, ARRIVALS_MAX).map((one) => arrival(one, responses));
 }
 
 /** Progress is measured in bytes during a snapshot transfer, and in log entries after it. */

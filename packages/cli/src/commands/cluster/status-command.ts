@@ -27,7 +27,7 @@ import {
   type Outage,
   outagesText,
 } from './outages.js';
-import { movesText, snapshotsText } from './progress-text.js';
+import { movesText } from './progress-text.js';
 import { heldSplits } from './split-hold-text.js';
 import { waitForCluster } from './status-wait.js';
 
@@ -242,7 +242,7 @@ async function textOf(
   const moves =
     hasSeveralGroups(reports) || isLeaving
       ? await rebalancingText(open, options, reports)
-      : snapshotsText(responsesOf(reports));
+      : '';
   return statusText(reports, { ...shown, moves, tolerance });
 }
 

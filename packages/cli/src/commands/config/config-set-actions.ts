@@ -1,4 +1,4 @@
-import { formatVersionOf, KeyGroups, type Settings, type SettingsChanges } from '@cashe/codec';
+import { KeyGroups, type Settings } from '@cashe/codec';
 import { type ConfigureNodeResponse, LogLevel } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { ClusterApi, OpenCluster } from '../../connection/cluster-client.js';
@@ -50,17 +50,13 @@ export function configSetActions(open: OpenCluster, io: Io): ConfigSetActions {
         await io.write(`${shown} on ${nodeId}, until it stops\n`);
         return exitCodes.ok;
       }
-      const { revision } = await withCluster(open, options, async (api) => {
-        const changes = settable.changes(value);
-        await requireKnown(api, key, changes);
-        if (changes.slotHash === 'redis' && !options.force) await requireNoOlderSdks(api);
-        if (changes.keyGroups !== undefined) return regroup(api, changes.keyGroups, io);
-        return api.changeSettings(changes);
-      });
+      const changes = settable.changes(value);
+      const { revision } = await withCluster(open, options, (api) =>
+        changes.keyGroups === undefined
+          ? api.changeSettings(changes)
+          : regroup(api, changes.keyGroups, io),
+      );
       await io.write(`${shown} on all nodes (settings at revision ${revision})\n`);
-      if (settable.changes(value).slotHash === 'redis') {
-        await io.write('SDKs before 0.7.0 can no longer connect\n');
-      }
       return exitCodes.ok;
     },
   };
@@ -88,33 +84,6 @@ function requireOneNode({ endpoints }: CallOptions, what: string): void {
   if (endpoints.length === 1) return;
   const message = `config: per-node settings need exactly one --endpoint: the node to ${what}`;
   throw new CommandError(exitCodes.usage, message);
-}
-
-/**
- * Throws if the node's release is too old to know the setting. Such a node would ignore the field
- * and return a misleading error about an empty change.
- */
-async function requireKnown(api: ClusterApi, key: string, changes: SettingsChanges): Promise<void> {
-  const format = formatVersionOf({ kind: 'changeSettings', changes, revision: 0 });
-  if (format === 1) return;
-  const { nodeId, formatVersionMax } = await api.status();
-  if (formatVersionMax >= format) return;
-  const message = `config: node ${nodeId} runs a release that does not know ${key}`;
-  throw new CommandError(exitCodes.refused, `${message}: upgrade it first`);
-}
-
-/** A member that does not respond serves no SDK either. */
-async function requireNoOlderSdks(api: ClusterApi): Promise<void> {
-  const { members } = await api.status();
-  const queries = members.map(({ nodeId }) => api.status(nodeId).catch(() => undefined));
-  const ids = (await Promise.all(queries)).flatMap((one) =>
-    one?.olderSdkStreams ? one.nodeId : [],
-  );
-  if (ids.length === 0) return;
-  const message =
-    `config: SDKs before 0.7.0 are connected to ${ids.join(', ')}, and would stop working ` +
-    'with cluster.slot_hash redis: upgrade them first, or pass --force';
-  throw new CommandError(exitCodes.refused, message);
 }
 
 async function linesOf(api: ClusterApi, selected: readonly Settable[]): Promise<readonly Line[]> {

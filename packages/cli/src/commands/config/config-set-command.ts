@@ -9,7 +9,6 @@ import {
 
 interface SetFlags {
   readonly add?: boolean;
-  readonly force?: boolean;
 }
 
 export interface ConfigSetActions {
@@ -41,7 +40,6 @@ export function addConfigSetCommands(
     .argument('<key>')
     .argument('<value>', 'in the same format as in a configuration file')
     .option('--add', 'add the value to cluster.key_groups, and keep the present groups')
-    .option('--force', 'set cluster.slot_hash even if that shuts out connected SDKs')
     .action((key: string, value: string, options: CallOptions & SetFlags) =>
       finish(actions.setConfig(key, value, callOptions(options))),
     );

@@ -130,7 +130,6 @@ function nodeRow(node: NodeOverview, { shards, timeMs }: GetOverviewResponse): s
   if (node.leaving) status = 'draining';
   let role = node.voter ? 'follower' : 'learner';
   if (leads.length > 0) role = shards.length === 1 ? 'leader' : `leads ${leads.length}`;
-  if (node.outdated) return [nodeId, 'older release', role, ...unknown, clientAddress];
   const load = [count(node.lagEntries), count(node.opsPerSecond)];
   const memory = [sizeText(node.bytes), sizeText(node.residentBytes)];
   const { certificateExpiryMs: expiryMs, diskFreeBytes, syncUs } = node.resources ?? {};

@@ -22,7 +22,7 @@ import { responseOf } from '../../../../server/test/support/api-fixture.js';
 import { clusterActions } from '../../../src/commands/cluster/cluster-commands.js';
 import { configSetActions } from '../../../src/commands/config/config-set-actions.js';
 import { settableOf } from '../../../src/commands/config/settable.js';
-import { type ClusterApi, openCluster } from '../../../src/connection/cluster-client.js';
+import { openCluster } from '../../../src/connection/cluster-client.js';
 import type { Actions } from '../../../src/program/actions.js';
 import { runProgram } from '../../../src/program/program.js';
 import { fakeIo } from '../../support/io.js';
@@ -237,16 +237,6 @@ describe('cashe config', () => {
     await client.set('k', 'v');
     expect((await client.getEntry('k'))?.ttlMs).toBeUndefined();
     await client.close();
-  });
-
-  it('names the node that does not know the setting yet', async () => {
-    const status = async () => StatusResponse.create({ nodeId: 'old', formatVersionMax: 2 });
-    const api = { ready: async () => undefined, close: () => undefined, status } as object;
-    const io = fakeIo();
-    const actions = configSetActions(() => api as ClusterApi, io) as Actions;
-    const argv = ['config', 'set', 'cache.default_ttl_ms', '5'];
-    expect(await runProgram(argv, actions, io, '1.2.3')).toBe(5);
-    expect(io.errorLines[0]).toContain('node old runs a release that does not know cache.default');
   });
 
   it('sets a per-node setting', async () => {

@@ -105,8 +105,6 @@ export interface NodeView {
   readonly replicas: readonly ReplicaPlace[];
   /** Undefined until the node belongs to a cluster. */
   readonly settings: Settings | undefined;
-  /** A higher `cache.max_bytes` for a cluster that an earlier release sized; 0: none. */
-  readonly suggestedBytesMax?: number;
   readonly uptimeMs: number;
   /** Computed on demand, because most readers of the view do not need it. */
   readonly health?: () => HealthView;

@@ -20,8 +20,6 @@ interface Ports {
   readonly pausing: Pausing;
   readonly log: Pick<Logger, 'warn' | 'info'>;
   readonly shardCount: () => number;
-  /** Returns a higher `cache.max_bytes` to suggest, or 0. */
-  readonly suggest?: ((bytesMax: number) => number) | undefined;
   /** Called once the cluster has the node's policy, or the node has none to apply. */
   readonly onPolicySettled: () => void;
 }
@@ -51,7 +49,7 @@ export async function applyConfiguration(
     await endInheritedLeases(send, ports.log);
   }
   const isUnset = Object.keys(options.settings).length === 0;
-  if (isUnset && options.keyGroups === previous.groups && !ports.suggest) return;
+  if (isUnset && options.keyGroups === previous.groups) return;
   let settings = settingsIn(await send({ kind: 'getSettings' }));
   checkGroups(options.keyGroups, previous.groups, ports.shardCount());
   const changed = differingFrom(options.settings, previous.settings);
@@ -77,14 +75,6 @@ export async function applyConfiguration(
         `value here, or change the cluster's with 'cashe config set ${key} ${value}'`,
     });
   }
-  const { bytesMax } = settings;
-  const suggested = ports.suggest?.(bytesMax) ?? 0;
-  if (suggested === 0) return;
-  const command = `cashe config set cache.max_bytes ${bytesText(suggested)}`;
-  ports.log.info('cache.max_bytes may be raised once all members are upgraded', {
-    bytesMax,
-    command,
-  });
 }
 
 const OVERRIDDEN = 'configured setting overridden by the cluster';
