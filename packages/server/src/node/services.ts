@@ -2,7 +2,7 @@
 
 import { getHeapStatistics } from 'node:v8';
 import { crc32 } from 'node:zlib';
-import { FeatureFormat, FORMAT_VERSION } from '@cashe/codec';
+import { FORMAT_VERSION } from '@cashe/codec';
 import {
   type Cluster,
   type Logger,

@@ -1,7 +1,3 @@
-// Tests that cache limits cannot exceed a node's memory, using real nodes with a small budget.
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { ClusterClient, Eviction, type GetSettingsResponse, Reads, SetRequest } from '@cashe/proto';
 import { credentials, Metadata } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
@@ -9,7 +5,6 @@ import type { RunningNode } from '../../src/index.js';
 import { Place } from '../support/access-node.js';
 import { responseOf } from '../support/api-fixture.js';
 import { fakeLogger } from '../support/fake-logger.js';
-import { unpack } from '../support/fixtures.js';
 import { until } from '../support/until.js';
 
 const MIB = 1024 * 1024;

@@ -75,10 +75,7 @@ export async function planAccess(
 
 function tokensOnlyIn(policy: AccessPolicy, other: AccessPolicy): string[] {
   const lost = policy.tokens.filter(
-    ({ name, sha256 }) =>
-      !other.tokens.some(
-        (one) => one.name === name && one.sha256 === sha256,
-      ),
+    ({ name, sha256 }) => !other.tokens.some((one) => one.name === name && one.sha256 === sha256),
   );
   return [...new Set(lost.map(({ name }) => name))];
 }

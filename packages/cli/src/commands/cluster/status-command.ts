@@ -240,9 +240,7 @@ async function textOf(
   }
   const isLeaving = responsesOf(reports).some(({ members }) => members.some((one) => one.leaving));
   const moves =
-    hasSeveralGroups(reports) || isLeaving
-      ? await rebalancingText(open, options, reports)
-      : '';
+    hasSeveralGroups(reports) || isLeaving ? await rebalancingText(open, options, reports) : '';
   return statusText(reports, { ...shown, moves, tolerance });
 }
 

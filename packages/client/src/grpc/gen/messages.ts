@@ -1235,10 +1235,7 @@ export interface StatusResponse {
   uptimeMs: number;
   /** Address for Redis clients, host:port; empty if the node does not serve them. */
   redisAddress: string;
-  /**
-   * Set if cache.bytes_max was sized by a release that needed more spare memory: the limit that
-   * this node can hold once all members are upgraded.
-   */
+  /** Never set. */
   suggestedBytesMax?: number | undefined;
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];

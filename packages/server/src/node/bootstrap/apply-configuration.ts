@@ -4,7 +4,6 @@
  */
 import { Code, type Origin, type Settings, settingRules } from '@cashe/codec';
 import type { AdminCall, AdminResponse, Logger } from '@cashe/host';
-import { bytesText } from '../../config/values.js';
 import { AdmissionError, type Pausing } from './admission.js';
 import {
   type Configured,

@@ -122,7 +122,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"cache","jsonName":"cache","kind":"message","type":"CacheSettings","isOptional":true,"description":"Current cache settings."},
     {"name":"uptimeMs","jsonName":"uptime_ms","kind":"uint64","description":"Milliseconds since the process started serving."},
     {"name":"redisAddress","jsonName":"redis_address","kind":"string","description":"Address for Redis clients, host:port; empty if the node does not serve them."},
-    {"name":"suggestedBytesMax","jsonName":"suggested_bytes_max","kind":"uint64","isOptional":true,"description":"Set if cache.bytes_max was sized by a release that needed more spare memory: the limit that this node can hold once all members are upgraded."},
+    {"name":"suggestedBytesMax","jsonName":"suggested_bytes_max","kind":"uint64","isOptional":true,"description":"Never set."},
     {"name":"steps","jsonName":"steps","kind":"message","type":"StepProgress","isRepeated":true,"description":"What the node is doing to start or to catch up; at most one step per group."},
     {"name":"health","jsonName":"health","kind":"message","type":"NodeHealth","isOptional":true,"description":"What is wrong with the node; absent if nothing is."},
     {"name":"redisClusterAddress","jsonName":"redis_cluster_address","kind":"string","isOptional":true,"description":"Address of the port with the true Redis Cluster map, host:port; absent if there is none."},
