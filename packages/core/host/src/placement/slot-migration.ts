@@ -15,7 +15,7 @@ import { MemoryView } from './memory-view.js';
 import { type Job, type MovingReplica, nextJob } from './migration-job.js';
 import { MoveSize, type MoveSizePorts } from './move-size.js';
 import { hostsOf } from './replica-hosts.js';
-import { type Reports } from './shard-memory.js';
+import type { Reports } from './shard-memory.js';
 import { SplitBudget } from './split-budget.js';
 
 interface MigrationParts extends MoveSizePorts {

@@ -1,17 +1,17 @@
 /** What the evaluator needs from the node and from the caller. */
 
-import {
-  type Bytes,
-  type CommandArgs,
-  type Digest,
-  type KeyGroups,
-  type KeyPage,
-  type KeyView,
-  type NewEffect,
-  type Reply,
-  type ShardReply,
-  type StoredValue,
-  type UsedKey,
+import type {
+  Bytes,
+  CommandArgs,
+  Digest,
+  KeyGroups,
+  KeyPage,
+  KeyView,
+  NewEffect,
+  Reply,
+  ShardReply,
+  StoredValue,
+  UsedKey,
 } from '@cashe/codec';
 import type { EventClass } from '../command.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';

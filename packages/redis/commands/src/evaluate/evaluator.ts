@@ -30,7 +30,7 @@ import { SCRIPT_KEYS } from '../scripts/invocation.js';
 import type { Speculation } from '../scripts/speculation.js';
 import { commandNamed, watchCommand } from '../table.js';
 import { waiterIdOf } from '../woken.js';
-import { type Environment, type Publication } from './environment.js';
+import type { Environment, Publication } from './environment.js';
 import { Evaluation, type KeyChange, OutputTooLarge, type RequestContext } from './evaluation.js';
 import { runOnce } from './idempotent-unit.js';
 import { OpUnit } from './op-unit.js';

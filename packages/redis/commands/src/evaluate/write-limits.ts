@@ -1,7 +1,7 @@
 /** The limits on a written value's size and expiry. */
 import { type Bytes, INTEGER_MAX, type StoredValue } from '@cashe/codec';
 import { CommandError, LimitError } from '../errors.js';
-import { type Environment } from './environment.js';
+import type { Environment } from './environment.js';
 import type { Overlay } from './overlay.js';
 
 export function expiryAfter({ view }: Overlay, ttlMs: number): number {

@@ -1,5 +1,5 @@
 /** Limits the work of each command, transaction or script in one batch. */
-import { type CommandArgs, type CommandRequest, type CommandUnit, type Origin } from '@cashe/codec';
+import type { CommandArgs, CommandRequest, CommandUnit, Origin } from '@cashe/codec';
 import {
   exceedsTime,
   LimitError,
