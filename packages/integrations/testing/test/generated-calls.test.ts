@@ -1,12 +1,13 @@
 // The generated calls share the engine of their client. What they return is compared with a node's
 // responses in the server's tests.
+import type { Cashe } from '@cashe/client';
 import { CasheGrpcError } from '@cashe/client/grpc';
 import { TestCluster } from '@cashe/testing';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 
-let cluster;
-let cashe;
+let cluster: TestCluster;
+let cashe: Cashe;
 beforeEach(() => {
   cluster = new TestCluster();
   cashe = cluster.connect();
@@ -49,12 +50,15 @@ it.each([
   ['deleteMany', { keys: ['k'] }],
   ['transaction', { ops: [{ kind: { $case: 'delete', value: { key: 'k' } } }] }],
 ])('lets no later call join a load from before its %s', async (name, request) => {
-  let finish;
-  let first;
+  let finish: (value: string) => void;
+  let first: Promise<string>;
   await new Promise((started) => {
-    first = cashe.getOrSet('k', () => new Promise((resolve) => started((finish = resolve))), {
-      ttlMs: 1e6,
-    });
+    const load = () =>
+      new Promise((resolve) => {
+        finish = resolve;
+        started(undefined);
+      });
+    first = cashe.getOrSet('k', load, { ttlMs: 1e6 });
   });
   await cashe.grpc.kv[name](request);
   const second = cashe.getOrSet('k', async () => 'new', { ttlMs: 1e6 });

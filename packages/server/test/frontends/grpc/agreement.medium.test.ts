@@ -1,7 +1,7 @@
 // The generated client runs most calls itself. Whatever the request, it must get what the plain
 // stubs get from a node. Each side has a cluster of its own, and both receive the same requests.
 import { promisify } from 'node:util';
-import { connectGrpc } from '@cashe/client/grpc';
+import { connectGrpc, type GrpcClient } from '@cashe/client/grpc';
 import * as main from '@cashe/proto';
 import * as data from '@cashe/proto/data';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
@@ -21,8 +21,8 @@ async function start() {
   return cluster.nodes[0].clientAddress;
 }
 
-let generated;
-let channel;
+let generated: GrpcClient;
+let channel: main.KVClient;
 beforeAll(async () => {
   const [one, other] = [await start(), await start()];
   generated = await connectGrpc(one, { timeoutMs: 60_000, connectTimeoutMs: 60_000 });

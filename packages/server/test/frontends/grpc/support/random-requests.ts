@@ -71,7 +71,7 @@ function scalarsOf(service) {
   };
 }
 
-function valueOf(field, service, depth) {
+function valuesFor(field, service, depth) {
   const named = scalarsOf(service)[field.name];
   if (named !== undefined && field.kind !== 'bytes') return named;
   if (field.isDecimal) return fc.constantFrom('1', '-3', '9223372036854775807');
@@ -104,12 +104,12 @@ function messageOf(type, service, depth = 0) {
   const model = {};
   for (const [property, all] of grouped(fields[type])) {
     const [field] = all;
-    let value = valueOf(field, service, depth);
+    let value = valuesFor(field, service, depth);
     if (field.oneof) {
       const cases = all
         .slice(0, 7)
         .map((one) =>
-          fc.record({ $case: fc.constant(one.name), value: valueOf(one, service, depth) }),
+          fc.record({ $case: fc.constant(one.name), value: valuesFor(one, service, depth) }),
         );
       value = fc.oneof(...cases);
     } else if (property === 'args' && field.kind === 'string') value = fc.constantFrom(...commands);
