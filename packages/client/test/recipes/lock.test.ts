@@ -2,7 +2,6 @@
 // before it expires. The test uses Jest's fake timers and a cluster of one key that can drop
 // responses.
 
-import { lockFlag } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { CasheError } from '../../src/index.js';
 import type { Lock } from '../../src/options/options.js';
