@@ -42,26 +42,27 @@ scenario('sends a write that it cannot repeat only to a node that responds', asy
 
 scenario('dials until a proxy chooses a node that responds', async (cluster) => {
   const [pool, [node]] = [cluster.pool({ core: undefined }), cluster.nodes];
-  const closed = [];
+  const open = () => node.sessions.filter(({ destroyed }) => !destroyed).length;
+  let racing = 0;
   node.server.on('session', (session) => {
-    if (node.sessions.length <= 6) node.hung.add(session.on('close', () => closed.push(session)));
+    if (node.sessions.length <= 6) node.hung.add(session);
+    else racing ||= open();
   });
-  // A silent connection would be closed after 10 s.
-  node.server.on(
-    'session',
-    () => node.sessions.length === 7 && (node.closedBefore = closed.length),
-  );
   await pool.unary(WRITE, noBytes, {});
-  expect(node.closedBefore).toBe(0);
-  await until(() => closed.length === 6);
+  // The pool has not waited until it gave up the first connections.
+  expect(racing).toBe(7);
+  await until(() => node.sessions.slice(0, 6).every(({ destroyed }) => destroyed));
 });
 
-scenario('without a core, moves a read that its node leaves unanswered', async (cluster) => {
+scenario('without a core, moves a read before it gives up a silent node', async (cluster) => {
   const [pool, [node]] = [cluster.pool({ core: undefined }), cluster.nodes];
-  await pool.unary(READ, noBytes, {});
+  cluster.handle = ({ method, send, respond }) => (method === 'write' ? send() : respond());
+  const stream = pool.stream(WRITE, noBytes, {});
+  await stream.next();
   node.hung.add(node.sessions[0]);
-  // Any other call would wait for 10 s.
-  await pool.unary(READ, noBytes, { timeoutMs: 10_000 });
+  const lost = stream.next().catch(() => 'stream');
+  const read = pool.unary(READ, noBytes, {}).then(() => 'read');
+  expect(await Promise.race([lost, read])).toBe('read');
 });
 
 scenario('waits for a slow call on a node that responds to probes', async (cluster) => {

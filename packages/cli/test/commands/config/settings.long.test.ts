@@ -12,7 +12,7 @@ import {
   type GetSettingsResponse,
   LogLevel,
   Reads,
-  StatusResponse,
+  type StatusResponse,
 } from '@cashe/proto';
 import { startNode } from '@cashe/server';
 import type { RunningNode } from '@cashe/server/config';
