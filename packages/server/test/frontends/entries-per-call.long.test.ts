@@ -140,7 +140,7 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
       uncounted(
         cashe,
         calls,
-        'namespace scope dependOn doNotCache addSource stats status onStatus close',
+        'namespace scope dependOn doNotCache addSource stats status onStatus close grpc admin',
       ),
     ).toEqual([]);
     await expectEntries(calls, fill(cashe));
