@@ -138,6 +138,11 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #rpcs: Rpcs | undefined;
   #isClosed = false;
 
+  static {
+    // A client that is passed in place of options would otherwise look like an empty object.
+    Object.defineProperty(Cashe.prototype, Symbol.toStringTag, { value: 'Cashe' });
+  }
+
   /** @internal */
   constructor(
     core: Core,
