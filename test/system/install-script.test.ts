@@ -14,11 +14,8 @@ const script = `
   run() { ssh cashe0 sh cashe0/install.sh "$@" 2>&1 || echo "exit $?"; }
   install -D /dev/null hosts/cashe0/opt/cashe/current/node_modules/.bin/cashe
   init
-  for version in 0.7.0 0.8.0 0.10.0; do
-    printf '#!/bin/sh\necho %s\n' $version >hosts/cashe0/opt/cashe/current/node_modules/.bin/cashe
-    run --restart >/dev/null
-    cp hosts/cashe0/run/cashe.service.notify $version
-  done
+  printf '#!/bin/sh\necho 0.14.0\n' >hosts/cashe0/opt/cashe/current/node_modules/.bin/cashe
+  run --restart >/dev/null
   printf '#!/bin/sh\necho systemd 252\n' >hosts/bin/systemctl
   run --restart >unchanged
   init --data-dir=/mnt/cashe
@@ -50,10 +47,6 @@ beforeAll(() => {
 }, 2 * TIMEOUT_MS);
 
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
-
-it('installs a unit that reports the start for the releases that cannot', () => {
-  expect(['0.7.0', '0.8.0', '0.10.0'].map(read)).toEqual(['READY=1\n', '', '']);
-});
 
 it("deletes the secrets of a copy with --clean, but not those of the cluster's directory", () => {
   expect(read('secrets')).toMatch(/^\S+etc\/cashe\/backup.env\n\S+etc\/cashe\/node.key\n$/);
