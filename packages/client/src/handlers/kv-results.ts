@@ -111,7 +111,7 @@ function previousOf(previous: Previous | undefined): SetResponse['previous'] {
 export function setManyResults(settled: readonly SettledOp[]): SetManyResult[] {
   requireServed(settled, 0);
   return resultsOf<SetManyResult>(settled, {
-    onSuccess: (op) => ({ ...succeeded, ...setResponse(op) }),
+    onSuccess: (op) => succeeded(setResponse(op)),
     onFailure: (failure) => ({ ...unwritten, ...rejection(failure) }),
   });
 }
@@ -123,7 +123,7 @@ export function deleteManyResults(
 ): DeleteManyResult[] {
   requireServed(settled, keyCount);
   return resultsOf<DeleteManyResult>(settled, {
-    onSuccess: (op) => ({ ...succeeded, ...deleteResponse(op) }),
+    onSuccess: (op) => succeeded(deleteResponse(op)),
     onFailure: (failure) => ({ found: false, ...unwritten, ...rejection(failure) }),
   });
 }
@@ -157,13 +157,19 @@ function requireServed(settled: readonly SettledOp[], requiredCount: number): vo
 }
 
 const unwritten: SetResponse = { revision: 0, conditionFailed: false, previous: undefined };
-const succeeded = { code: Code.OK, message: '', outcome: Outcome.UNSPECIFIED } as const;
 
-function rejection({
-  code,
-  message,
-  outcome,
-}: CallFailure): Omit<SetManyResult, keyof SetResponse> {
+type Status = Omit<SetManyResult, keyof SetResponse>;
+
+/** Adds the fields in place, because V8 is several times slower if it spreads two objects. */
+function succeeded<Response>(response: Response): Response & Status {
+  const result = response as Response & Status;
+  result.code = Code.OK;
+  result.message = '';
+  result.outcome = Outcome.UNSPECIFIED;
+  return result;
+}
+
+function rejection({ code, message, outcome }: CallFailure): Status {
   return { code: Code[code as CodeName], message, outcome: outcomeNumber(outcome) };
 }
 
