@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { connect } from '@cashe/client';
 import { startNode } from '@cashe/server';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { until } from '../../../server/test/support/until.js';
 import { callOptions } from '../../src/connection/call-options.js';
 import { runHere } from '../../src/main.js';
 import { cashe } from '../support/command.js';
@@ -168,6 +169,22 @@ describe('restore', () => {
 });
 
 describe('with several endpoints', () => {
+  it('status and members pass over a node that has no leader', async () => {
+    const [listen, raftListen] = ['127.0.0.1:0', '127.0.0.1:0'];
+    const own = { id: 'lost', listen, raftListen, dataDir: join(directory, 'lost') };
+    const lost = await startNode({ ...own, join: await silentAddress() });
+    lost.ready.catch(() => undefined);
+    nodes.push(lost);
+    const endpoints = [lost.clientAddress, follower].map((one) => `--endpoint=${one}`);
+    // A busy machine can miss the moment that status gives the other endpoints.
+    for (const command of ['status', 'members']) {
+      await until(async () => {
+        const { text } = await cashe([command, ...endpoints, '--timeout=60000']);
+        return /^a\s/m.test(text) && /^b\s/m.test(text);
+      });
+    }
+  });
+
   it.each([['members'], ['has', 'k1']])('%s skips one that hangs', async (...args) => {
     const hanging = `--endpoint=${await silentAddress()}`;
     const { code } = await cashe([...args, hanging, `--endpoint=${follower}`, '--timeout=3600000']);
