@@ -1,5 +1,9 @@
-// Chooses what `.ci/run --changed` runs, by the rules in
-// docs/contributing/tests.md#continuous-integration.
+// Chooses what `.ci/run --changed` runs. A changed file selects these slower tests:
+// - A file of a package: those of all packages that depend on it, and those that name any of these
+//   packages. If the server is among them, also `test/` and the parts `threads` and `soak`.
+// - A Markdown page: those that read Markdown and contain the page's name.
+// - A test file below `test/`: that file.
+// - Any other file: all.
 //
 //   node scripts/changed.mjs [BASE]   default: origin/main, or else main
 //

@@ -1,7 +1,7 @@
 /**
  * A write within one shard joins the client's pending transactions across shards on its slots. Sent
  * to its shard, it would wait for their responses, and the next transaction for its own. See
- * docs/internals/transactions.md#order-in-the-sdk.
+ * docs/internals/transactions.md#two-phase-commit.
  */
 import type { CommandUnit, Reply } from '@cashe/codec';
 import { CasheError } from '../../core/error.js';

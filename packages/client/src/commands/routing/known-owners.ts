@@ -1,8 +1,7 @@
 /**
  * The shard of each slot, as far as a caller knows. The announced slot map changes only at the end
  * of a split or merge, so until then the shards' replies correct it. Each announcement gets a new
- * instance, which a late reply to an earlier command cannot change. See
- * docs/internals/transactions.md#while-slots-migrate.
+ * instance, which a late reply to an earlier command cannot change.
  *
  * A shard that gets some keys of another lists its own slots in the crossing, so each migrated
  * range costs a caller about one rejected request.

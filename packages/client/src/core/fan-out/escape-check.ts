@@ -1,7 +1,7 @@
 /**
  * Finds out whether a key may have escaped an invalidation: a RENAME or COPY can take it from a
- * shard that has yet to run the invalidation to one that has. See
- * docs/internals/transactions.md#tag-invalidations.
+ * shard that has yet to run the invalidation to one that has. Once all shards have responded, the
+ * sender asks each of them, which costs one read per shard and no commit.
  *
  * A shard returns the latest span that it applied before its invalidation, and the first span since
  * then that gave the tag to a key, even if that is only prepared. A key has escaped only if some

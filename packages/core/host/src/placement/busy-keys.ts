@@ -1,6 +1,6 @@
 /**
  * Finds the families of keys that commands often use together, from a sample of one node's
- * commands. See docs/internals/sharding.md#learning.
+ * commands. See docs/internals/sharding.md#key-groups.
  */
 import {
   commonPatterns,

@@ -1,6 +1,6 @@
 /**
  * Cancels a split or merge on the meta group's leader, and records each further stage once the
- * shards report it. slot-migration.ts returns the slots. See docs/internals/sharding.md#cancelling.
+ * shards report it. slot-migration.ts returns the slots. See docs/internals/sharding.md#merges.
  *
  * 1. Cancel: the index of its entry becomes a new id. From here on, the split can only be undone.
  * 2. Stop: each shard's leader aborts or completes the attempt in progress, and logs that id.

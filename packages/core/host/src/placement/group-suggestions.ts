@@ -1,6 +1,6 @@
 /**
  * Keeps `cluster.suggested_key_groups` on the meta group's leader: the busy families that nodes
- * report, if they fit a shard. See docs/internals/sharding.md#learning.
+ * report, if they fit a shard. See docs/internals/sharding.md#key-groups.
  *
  * As a setting they survive restarts, and every node can show them. A lost report is repeated in
  * the next busy minute.

@@ -1,7 +1,7 @@
 /**
  * Observes which keys commands use together. Each node reports the busy ones. With one shard, it
  * also reports what would fail after a split until `cluster.key_use` has it. See
- * docs/internals/sharding.md#learning.
+ * docs/internals/sharding.md#key-groups.
  *
  * The evaluator compares each key of a command with its first (`key-scope.ts`), and
  * `key-families.ts` generalizes those in different slots to a family of patterns. With one shard

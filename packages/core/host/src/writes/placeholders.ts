@@ -1,7 +1,8 @@
 /**
  * A placeholder uses up the sequence number of a batch that was rejected in the queue. Otherwise
  * its session's later batches would wait through the whole queue only to get OUT_OF_ORDER. A round
- * logs it as a batch of which no op has run. See docs/internals/requests.md#placeholders.
+ * logs it as a batch with the same sequence number and CRC, of which no op has run. See
+ * docs/internals/requests.md#overload.
  */
 import { COMMANDS_FORMAT, Code } from '@cashe/codec';
 import type { QueuedWrite } from './queued-write.js';

@@ -1,7 +1,7 @@
 /**
  * Remembers which tags the recent spans gave to keys, so that an invalidation can find out whether
- * a key has escaped it. See docs/internals/transactions.md#tag-invalidations. This is not
- * replicated state: a replica that knows less only makes the client invalidate again.
+ * a key has escaped it. The client's escape-check.ts has the rule. This is not replicated state: a
+ * replica that knows less only makes the client invalidate again.
  *
  * The client also invalidates again if a shard has lost slots meanwhile, or reports different slots
  * for two ops of one `invalidateTags`. Nodes and SDKs before 0.9.0 make no such check.

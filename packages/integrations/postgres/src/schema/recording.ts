@@ -1,4 +1,17 @@
-/** The SQL that runs in writers' transactions. See docs/internals/postgres.md#the-schema. */
+/**
+ * The SQL that runs in writers' transactions. See docs/internals/postgres.md#the-schema.
+ *
+ * Any change must keep these properties:
+ * - A writer sees the same `lastval()` and `random()`. So a trigger moves sequences with `setval`,
+ *   and does not call `random`.
+ * - A writer never waits, deadlocks or fails to serialize because of a trigger. So a trigger takes
+ *   no row lock, and reads no row that another transaction writes.
+ * - A write succeeds after a column was dropped, renamed or retyped, and after any damage to the
+ *   schema `cashe`.
+ * - A write takes no subtransaction id for each row. So `append` catches every error except that of
+ *   its insert, which it tries and rolls back whenever DDL on the log causes a new plan.
+ * - A write does not read a large value that it leaves unchanged.
+ */
 import { headerSql, maskedDigestSql, STORED_BYTES_MAX, VALUE_BYTES_MAX } from './digest.js';
 import { keySql, PLANNED_SECRET } from './secret.js';
 import { ADVISORY_CLASS, SAFE_PATH, WRITING_WITHOUT_LOG } from './sql.js';

@@ -1,6 +1,6 @@
 /**
  * Runs a pipeline's command on all keys in its place among the writes, with the reply that the
- * driver would get by visiting the shards. See docs/internals/transactions.md#commands-on-all-keys.
+ * driver would get by visiting the shards. See docs/internals/transactions.md#pipelines.
  */
 import {
   type Bytes,

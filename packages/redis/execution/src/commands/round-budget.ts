@@ -1,7 +1,6 @@
 /**
  * How much work a round may do. With a fixed budget, a shard whose commits are slow would spend
- * most of its time waiting while its queue grows. See
- * docs/internals/requests.md#serving-a-backlog.
+ * most of its time waiting while its queue grows. See docs/internals/requests.md#overload.
  */
 export interface RoundBudget {
   /** In steps of about 0.2 µs. */

@@ -1,4 +1,4 @@
-/** Which queued batches a round takes first. See docs/internals/requests.md#serving-a-backlog. */
+/** Which queued batches a round takes first. See docs/internals/requests.md#overload. */
 import type { QueuedWrite } from '@cashe/host/executor';
 
 /** With `placeholders`, the round takes no commands. */

@@ -1,7 +1,6 @@
 /**
  * Remembers which scripts and functions use keys of other shards without listing them. Only running
- * one shows that, and by then a later command on such a key could have overtaken it. See
- * docs/internals/transactions.md#order-per-key.
+ * one shows that, and by then a later command on such a key could have overtaken it. See lanes.ts.
  */
 import { type Bytes, type CommandUnit, detached } from '@cashe/codec';
 

@@ -2,7 +2,7 @@
  * The memory budget for responses that clients have not read yet, across all protocols. The size of
  * a read's response is unknown until the read has run. But a read can be repeated, so a response
  * that does not fit is dropped, and the read runs again once its size is reserved. See
- * docs/internals/requests.md#unsent-responses.
+ * docs/internals/requests.md#quotas.
  */
 import type { Origin } from '@cashe/codec';
 import { type Clock, Quotas, type Scheduler, type TimerHandle } from '@cashe/host';

@@ -1,7 +1,11 @@
 /**
  * Makes a stream whose messages may be compressed with gzip emit them as plain messages. So the
  * services, their size limits and the traffic guard treat them as if they had been sent that way.
- * See docs/internals/requests.md#compressed-requests.
+ * Until a message is inflated, its client is charged for the compressed bytes and zlib's buffers.
+ *
+ * The inflated size is read from the gzip trailer, so an oversized message is rejected without
+ * being inflated. A message with a wrong trailer or several gzip members fails. The peer port
+ * accepts no compression.
  */
 import { framed } from '@cashe/client/core';
 import { MESSAGE_BYTES_LIMIT } from '@cashe/codec';
