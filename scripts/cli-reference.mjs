@@ -33,7 +33,8 @@ function table(columns, rows) {
   return [`| ${columns.join(' | ')} |`, `|${'---|'.repeat(columns.length)}`, ...rows].join('\n');
 }
 
-const commands = leafCommands(await commandTree());
+const program = await commandTree();
+const commands = leafCommands(program);
 const find = (name) => commands.find((command) => nameOf(command) === name);
 
 // Options that many commands share are listed once.
@@ -46,21 +47,20 @@ function takes(command, rows) {
   return rows.filter((row) => all.includes(row)).length > rows.length / 2;
 }
 
-function commandRow(command) {
-  const usage = command
-    .createHelp()
-    .commandUsage(command)
-    .replace(/^cashe | \[options\]/g, '');
-  return `| ${code(usage)} | ${prose(command.description())} |`;
-}
+// The overview of `cashe --help` has a line for each subject.
+const [, overview] = /^Commands:\n(.*?)\n\n/ms.exec(program.helpInformation());
+const subjectRows = overview.split('\n').map((line) => {
+  const [subject, names] = line.trim().split(/ {2,}/);
+  return `| ${subject} | ${names.split(', ').map(code).join(', ')} |`;
+});
 
 const offline = commands
   .filter((command) => !takes(command, connectionRows))
   .map((command) => code(nameOf(command).replace('cashe ', '')));
 const reference = [
   '## Commands',
-  '`cashe COMMAND --help` explains the arguments and options of a command.',
-  table(['command', 'purpose'], commands.map(commandRow)),
+  '`cashe --help-all` describes each command, and `cashe COMMAND --help` its options.',
+  table(['subject', 'commands'], subjectRows),
   '## Connection options',
   `All commands take these, except ${offline.join(', ')}.`,
   table(['option', 'meaning'], connectionRows),
