@@ -1567,8 +1567,9 @@ export interface CacheRead {
     | NearSync
     | undefined;
   /**
-   * From log format 23: return exact_token and stale_period_ms. An entry's own stale period then
-   * replaces stale_within_ms, and `near` also applies to a stale value.
+   * Return exact_token and stale_period_ms. An entry's own stale period then replaces
+   * stale_within_ms, and `near` also applies to a stale value. Ignored while
+   * cluster.max_log_format disables this feature.
    */
   exact?:
     | boolean
