@@ -33,7 +33,7 @@ module.exports = {
     '^@cashe/client/http$': '<rootDir>/packages/client/src/adapters/http/index.ts',
     '^@cashe/client/url$': '<rootDir>/packages/client/src/options/connection-url.ts',
     '^@cashe/client/core$': '<rootDir>/packages/client/src/core/index.ts',
-    '^@cashe/codec/([^/]+)$': '<rootDir>/packages/core/codec/src/$1.ts',
+    '^@cashe/codec/(\\w+)$': '<rootDir>/packages/core/codec/src/$1.ts',
     '^@cashe/wal/files$': '<rootDir>/packages/core/wal/src/files.ts',
     '^@cashe/migration/([^/]+)$': '<rootDir>/packages/redis/migration/src/$1.ts',
     '^@cashe/host/(blocking|executor|quotas)$': '<rootDir>/packages/core/host/src/$1.ts',

@@ -35,7 +35,7 @@ it('a split keeps together what the plan shows, under a watch and a blocked pop'
     const text = await run(['split', '0', '--into=4', '--dry-run']);
     return text.includes('learned') ? text : undefined;
   });
-  expect(plan).toMatch(/ 100 .* learned +job:\*\n\ncommands have been observed for \d+ s; none/);
+  expect(plan).toMatch(/ 100 .* learned +job:\*\n\ncommands have been observed for \d+s; none/);
   const popped = commands.blpop(['job:high', 'job:low'], 0);
   const watch = cashe.watch({ key: 'job:1' });
   await watch.ready;

@@ -178,7 +178,8 @@ describe.each(installs)('installed from $route by $installer', (install) => {
       await dev.printed('Ctrl-C stops it');
       expect(dev.stdout).toContain('Cashe serves: 2 nodes');
       const [, url] = /Console: (\S+)/.exec(dev.stdout);
-      for (const file of ['', 'main.js', 'console.css', 'lib/preact.js', 'lib/uplot.js']) {
+      const libraries = ['lib/preact.js', 'lib/units.js', 'lib/uplot.js'];
+      for (const file of ['', 'main.js', 'console.css', ...libraries]) {
         expect([file, (await fetch(url + file)).status]).toEqual([file, 200]);
       }
       expect(dev.stdout).toContain(`import { connect } from '${nameOf('client')}';`);

@@ -69,7 +69,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
     ),
   ],
   ['chaos', /^(?!@cashe\/(?!(bench|client|codec|proto(\/data)?|simulator)$))/],
-  ['console', /^(preact(\/hooks)?|uplot)$/],
+  ['console', /^(@cashe\/codec\/units|preact(\/hooks)?|uplot)$/],
   ['keyv', /^(?!@cashe\/(?!client(\/core)?$))/],
   ['postgres', /^(?!@cashe\/(?!client(\/core)?$))/],
   [

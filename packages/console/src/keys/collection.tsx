@@ -1,4 +1,5 @@
 /** Shows a collection page by page, with the actions on its elements. */
+import { durationText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { type Element, readPage } from '../api/collections.js';
@@ -6,7 +7,7 @@ import type { Database } from '../api/execute.js';
 import type { CollectionType, KeyState } from '../api/keys.js';
 import { escaped } from '../ui/bytes.js';
 import { TextField } from '../ui/fields.js';
-import { counted, duration } from '../ui/format.js';
+import { counted } from '../ui/format.js';
 import { Clipped, type Column, Failure, onFields, Table } from '../ui/parts.js';
 import { useLoad } from '../ui/use-load.js';
 import { type ElementAction, ElementDialog } from './element-dialog.js';
@@ -54,7 +55,7 @@ const layouts: Readonly<Record<CollectionType, { find: string; columns: Column<E
 const ttlColumn: Column<Element> = {
   title: 'TTL',
   class: 'number',
-  cell: ({ ttlMs }) => (typeof ttlMs === 'number' ? duration(ttlMs) : ''),
+  cell: ({ ttlMs }) => (typeof ttlMs === 'number' ? durationText(ttlMs) : ''),
 };
 
 function entryFields({ fields }: Element): VNode {

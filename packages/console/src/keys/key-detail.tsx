@@ -1,9 +1,9 @@
+import { durationText, sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import type { Database } from '../api/execute.js';
 import { type KeyState, readKey } from '../api/keys.js';
 import type { Bytes } from '../ui/bytes.js';
-import { duration, size } from '../ui/format.js';
 import { Badge, Failure, Name, TypeBadge } from '../ui/parts.js';
 import { useLoad } from '../ui/use-load.js';
 import { Collection } from './collection.js';
@@ -88,8 +88,8 @@ function Facts({ shown }: { shown: KeyState }): VNode {
   ));
   const facts = {
     Revision: revision,
-    Size: size(bytes),
-    TTL: ttlMs === undefined ? 'None' : duration(ttlMs),
+    Size: sizeText(bytes),
+    TTL: ttlMs === undefined ? 'None' : durationText(ttlMs),
     Tags: tags.length === 0 ? 'None' : tagList,
   };
   return (

@@ -1,4 +1,5 @@
 /** The dialogs that change the selected key as a whole. */
+import { sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { hasCode } from '../api/client.js';
@@ -12,7 +13,6 @@ import {
 } from '../api/keys.js';
 import { Dialog } from '../ui/dialog.js';
 import { ValueField, valueIn } from '../ui/fields.js';
-import { size } from '../ui/format.js';
 import { type Field, Name } from '../ui/parts.js';
 import { ExpiryFields, ttlIn } from './expiry-fields.js';
 
@@ -36,8 +36,8 @@ export function EditString({ db, shown, onDone, onClose }: KeyDialogProps): VNod
       </p>
       {shown.value === undefined && (
         <p class="notice warn">
-          A value of more than {size(WHOLE_BYTES_MAX)} cannot be edited here. What you enter
-          replaces all {size(shown.bytes)}.
+          A value of more than {sizeText(WHOLE_BYTES_MAX)} cannot be edited here. What you enter
+          replaces all {sizeText(shown.bytes)}.
         </p>
       )}
       <ValueField label="Value" name="value" initial={shown.value} />

@@ -1,8 +1,9 @@
+import { durationText, sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import type { Database } from '../api/execute.js';
 import { type Description, describeAll } from '../api/keys.js';
-import { counted, duration, size } from '../ui/format.js';
+import { counted } from '../ui/format.js';
 import { Failure, Name, SignInLink, TypeBadge } from '../ui/parts.js';
 import { typedPrefix } from '../ui/patterns.js';
 import { linkTo, type Route } from '../ui/route.js';
@@ -133,9 +134,9 @@ function KeyRow(props: { row: Row; description: Description | undefined; route: 
           <Name bytes={name} bytesMax={NAME_BYTES_MAX} />
         </a>
       </td>
-      <td class="number muted ttl">{ttlMs !== undefined && duration(ttlMs)}</td>
+      <td class="number muted ttl">{ttlMs !== undefined && durationText(ttlMs)}</td>
       <td class="number muted">
-        {isFolder ? counted(keyCount, 'key') : bytes !== undefined && size(bytes)}
+        {isFolder ? counted(keyCount, 'key') : bytes !== undefined && sizeText(bytes)}
       </td>
     </tr>
   );

@@ -1,4 +1,5 @@
 /** The consumer groups of a stream, with the consumers and pending entries of the selected one. */
+import { durationText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Database } from '../api/execute.js';
@@ -17,7 +18,7 @@ import type { KeyState } from '../api/keys.js';
 import { type Bytes, unescaped } from '../ui/bytes.js';
 import { Dialog } from '../ui/dialog.js';
 import { TextField } from '../ui/fields.js';
-import { count, counted, duration } from '../ui/format.js';
+import { count, counted } from '../ui/format.js';
 import { type Column, Failure, Name, Table } from '../ui/parts.js';
 import { useLoad } from '../ui/use-load.js';
 import { Pager } from './pager.js';
@@ -55,7 +56,7 @@ const groupColumns: readonly Column<Group>[] = [
 const consumerColumns: readonly Column<Consumer>[] = [
   { title: 'Consumer', class: 'wide', cell: ({ name }) => named(name) },
   { title: 'Pending', class: 'number', cell: ({ pending }) => count(pending) },
-  { title: 'Idle', class: 'number', cell: ({ idleMs }) => duration(idleMs) },
+  { title: 'Idle', class: 'number', cell: ({ idleMs }) => durationText(idleMs) },
 ];
 
 const pendingColumns: readonly Column<PendingEntry>[] = [
@@ -65,7 +66,7 @@ const pendingColumns: readonly Column<PendingEntry>[] = [
     title: 'Idle',
     class: 'number',
     cell: ({ idleMs, dueMs }) =>
-      dueMs === undefined ? duration(idleMs) : `due in ${duration(dueMs)}`,
+      dueMs === undefined ? durationText(idleMs) : `due in ${durationText(dueMs)}`,
   },
   { title: 'Deliveries', class: 'number', cell: ({ deliveries }) => count(deliveries) },
 ];

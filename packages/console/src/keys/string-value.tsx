@@ -1,8 +1,8 @@
 /** Shows a string, or a part of one, as text, JSON or hex. */
+import { sizeText } from '@cashe/codec/units';
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { type Bytes, hexDump, readable, textOf, visible } from '../ui/bytes.js';
-import { size } from '../ui/format.js';
 import { indentedJson } from '../ui/json.js';
 import { Scroll } from '../ui/parts.js';
 
@@ -64,7 +64,7 @@ export function StringValue({ value, start }: { value: Bytes; start?: number }):
       {shownBytes < value.length && (
         <div class="row">
           <span class="muted grow">
-            The first {size(shownBytes)} of {size(value.length)}
+            The first {sizeText(shownBytes)} of {sizeText(value.length)}
           </span>
           <button type="button" class="small" onClick={() => setShownBytes(4 * shownBytes)}>
             Show more

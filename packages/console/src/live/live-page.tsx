@@ -1,8 +1,9 @@
+import { sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import type { Api } from '../api/client.js';
 import { type KeyName, keyCountOf, type Overview, type Samples } from '../api/overview.js';
 import { bytesOfText, unescaped, visible } from '../ui/bytes.js';
-import { compact, count, counted, latency, size, timeOfDay } from '../ui/format.js';
+import { compact, count, counted, latency, timeOfDay } from '../ui/format.js';
 import { Badge, Card, KeyLink, Stored, Table, TypeBadge } from '../ui/parts.js';
 import { WatchCard } from './watch-card.js';
 
@@ -89,7 +90,7 @@ function LargestKeys({ samples, keyCount }: { samples: Samples; keyCount: number
             cell: ({ key, bytes }) => <KeyCell name={key} share={bytes / largest} />,
           },
           { title: 'Type', cell: ({ type }) => <TypeBadge type={type} /> },
-          { title: 'Size', class: 'number', cell: ({ bytes }) => size(bytes) },
+          { title: 'Size', class: 'number', cell: ({ bytes }) => sizeText(bytes) },
         ]}
       />
     </Card>

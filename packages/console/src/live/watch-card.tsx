@@ -1,10 +1,10 @@
 /** Shows the latest changes of keys, in all databases and by any client. */
+import { sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import type { Api } from '../api/client.js';
 import { FeedTable, feedStatus } from '../ui/feed-table.js';
 import { DatabaseSelect, TextField } from '../ui/fields.js';
-import { size } from '../ui/format.js';
 import { Badge, Card, Clipped, Failure, KeyLink, onFields, TypeBadge } from '../ui/parts.js';
 import { globOf } from '../ui/patterns.js';
 import { type FeedSource, useFeed } from '../ui/use-feed.js';
@@ -98,7 +98,7 @@ function valueCell(latest: LatestValue | undefined): VNode | undefined {
   if (latest.value !== undefined) return <Clipped bytes={latest.value} bytesMax={PREVIEW_BYTES} />;
   return (
     <>
-      <TypeBadge type={latest.type} /> <span class="muted">{size(latest.bytes)}</span>
+      <TypeBadge type={latest.type} /> <span class="muted">{sizeText(latest.bytes)}</span>
     </>
   );
 }

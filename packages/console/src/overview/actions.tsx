@@ -1,11 +1,11 @@
 /** The dialogs of the administrative actions. The node checks the admin permission. */
+import { sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import type { Api } from '../api/client.js';
 import type { NodeOverview, ShardOverview } from '../api/overview.js';
 import { Dialog } from '../ui/dialog.js';
 import { saveFile } from '../ui/download.js';
-import { size } from '../ui/format.js';
 import { SplitDialog } from './split-dialog.js';
 
 export type Action =
@@ -167,7 +167,7 @@ function Backup({ api, onClose }: ActionProps): VNode {
         The file holds every key and value, unencrypted. Load it into a cluster with{' '}
         <span class="mono">cashe restore</span>.
       </p>
-      {received > 0 && <p class="muted">{size(received)} received</p>}
+      {received > 0 && <p class="muted">{sizeText(received)} received</p>}
     </Dialog>
   );
 }

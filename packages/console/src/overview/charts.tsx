@@ -1,6 +1,7 @@
+import { sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import type { Overview, Point } from '../api/overview.js';
-import { compact, latency, percent, size } from '../ui/format.js';
+import { compact, latency, percent } from '../ui/format.js';
 import { Chart, type ChartSpec } from './chart.js';
 
 const [INDIGO, TEAL, AMBER, PINK] = ['#7272ec', '#12a594', '#dd8a12', '#e0568c'] as const;
@@ -45,7 +46,7 @@ const hitRate = single(TEAL, {
 const memory = single(INDIGO, {
   title: 'Memory of the fullest node',
   unit: '',
-  format: size,
+  format: sizeText,
   headline: ({ bytes }) => bytes,
   top: (highest) => Math.max(1024, 1.3 * highest),
   steps: Array.from({ length: 45 }, (_, power) => 2 ** power),
@@ -65,7 +66,7 @@ export function Charts({ overview }: { overview: Overview }): VNode {
       <Chart spec={throughput} {...data} />
       <Chart spec={latencies} {...data} />
       <Chart spec={hitRate} {...data} />
-      <Chart spec={memory} {...data} note={`of ${size(overview.bytes_max)}`} />
+      <Chart spec={memory} {...data} note={`of ${sizeText(overview.bytes_max)}`} />
       <Chart spec={evictions} {...data} />
     </div>
   );

@@ -1,8 +1,9 @@
 /** Shows the plan of a split, and starts it. */
+import { durationText, sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import type { Api } from '../api/client.js';
 import { Dialog } from '../ui/dialog.js';
-import { count, duration, size } from '../ui/format.js';
+import { count } from '../ui/format.js';
 import { type Column, Failure, Table } from '../ui/parts.js';
 import { useLoad } from '../ui/use-load.js';
 
@@ -33,7 +34,7 @@ interface Plan {
 
 const sizeColumns: Column<Sized>[] = [
   { title: 'Keys', class: 'number', cell: ({ keys }) => count(keys) },
-  { title: 'Data', class: 'number', cell: ({ bytes }) => size(bytes) },
+  { title: 'Data', class: 'number', cell: ({ bytes }) => sizeText(bytes) },
 ];
 const shardColumns: Column<PlannedShard>[] = [
   { title: 'Slots of the shard', cell: (shard) => `${shard.first_slot} to ${shard.last_slot}` },
@@ -91,7 +92,7 @@ function PlanView({ plan }: { plan: Plan }): VNode {
       <p>
         {observedMs === 0
           ? 'No commands have been observed.'
-          : `Commands have been observed for ${duration(observedMs)}. ${verdict}`}
+          : `Commands have been observed for ${durationText(observedMs)}. ${verdict}`}
       </p>
       {failures.length > 0 && (
         <ul>

@@ -1,7 +1,8 @@
 /** The tables of nodes and shards. */
+import { durationText, sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import type { NodeOverview, Overview, ShardOverview } from '../api/overview.js';
-import { count, counted, duration, latency, size } from '../ui/format.js';
+import { count, counted, latency } from '../ui/format.js';
 import { Badge, Card, type Column, Table } from '../ui/parts.js';
 import type { Action } from './actions.js';
 
@@ -61,12 +62,12 @@ export function Nodes({ overview, act }: TableProps): VNode {
     ...(nodes.some((node) => node.zone !== '') ? [zone] : []),
     measure('Lag', (node) => count(node.lag_entries)),
     measure('Ops/s', (node) => count(node.ops_per_second)),
-    measure('Data', (node) => size(node.bytes)),
-    measure('Process', (node) => size(node.resident_bytes)),
+    measure('Data', (node) => sizeText(node.bytes)),
+    measure('Process', (node) => sizeText(node.resident_bytes)),
     measure('Sync', ({ resources }) => known(resources?.sync_us, latency)),
     measure('Disk free', ({ resources }) => known(resources?.disk_free_bytes, size)),
     ...(nodes.some(({ resources }) => resources?.certificate_expiry_ms) ? [certificate] : []),
-    measure('Uptime', (node) => duration(node.uptime_ms)),
+    measure('Uptime', (node) => durationText(node.uptime_ms)),
     measure('Version', (node) => node.version),
     {
       title: 'Actions',
@@ -124,7 +125,7 @@ export function Shards({ overview, act }: TableProps): VNode {
     { title: 'Replicas', cell: replicasOf },
     { title: 'Slots', class: 'number', cell: (shard) => count(shard.slots) },
     { title: 'Keys', class: 'number', cell: (shard) => count(shard.entries) },
-    { title: 'Data', class: 'number', cell: (shard) => size(shard.bytes) },
+    { title: 'Data', class: 'number', cell: (shard) => sizeText(shard.bytes) },
     { title: 'Term', class: 'number', cell: (shard) => shard.term },
     {
       title: 'Actions',

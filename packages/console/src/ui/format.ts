@@ -19,25 +19,12 @@ export function compact(value: number): string {
   return scaled(value, 1000, ['', 'k', 'M', 'G']);
 }
 
-export function size(bytes: number): string {
-  return scaled(bytes, 1024, [' B', ' KiB', ' MiB', ' GiB', ' TiB']);
-}
-
 export function latency(us: number): string {
   return scaled(us, 1000, [' µs', ' ms', ' s']);
 }
 
 export function percent(value: number): string {
   return `${Number(value.toFixed(1))}%`;
-}
-
-export function duration(ms: number): string {
-  const seconds = Math.ceil(ms / 1000);
-  const minutes = Math.floor(seconds / 60);
-  const hours = Math.floor(minutes / 60);
-  if (minutes === 0) return `${seconds}s`;
-  if (hours === 0) return `${minutes}m ${seconds % 60}s`;
-  return hours < 24 ? `${hours}h ${minutes % 60}m` : `${Math.floor(hours / 24)}d ${hours % 24}h`;
 }
 
 export function timeOfDay(ms: number): string {

@@ -1,8 +1,8 @@
 /** Small components that all pages share. */
+import { sizeText } from '@cashe/codec/units';
 import type { ComponentChildren, VNode } from 'preact';
 import { hasCode, messageOf } from '../api/client.js';
 import { type Bytes, escaped, readable, visible } from './bytes.js';
-import { size } from './format.js';
 import { linkTo, routeToKey } from './route.js';
 
 type Tone = 'good' | 'warn' | 'bad' | 'info' | '';
@@ -55,7 +55,7 @@ export function Clipped(props: { bytes: Bytes; bytesMax: number; length?: number
   return (
     <>
       <bdi class="mono">{readable(start, '\n')}</bdi>
-      {length > start.length && <span class="muted">… {size(length)} in all</span>}
+      {length > start.length && <span class="muted">… {sizeText(length)} in all</span>}
     </>
   );
 }

@@ -1,8 +1,9 @@
 /** A treemap of the memory: each tile's area is its prefix's share. */
+import { sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import type { PrefixUse } from '../api/overview.js';
 import { visible } from '../ui/bytes.js';
-import { percent, size } from '../ui/format.js';
+import { percent } from '../ui/format.js';
 import { Stored } from '../ui/parts.js';
 
 interface Tile {
@@ -48,7 +49,7 @@ function Area(props: { tiles: readonly Tile[]; total: number; aspect: number }):
   const bytes = bytesOf(tiles);
   if (tiles.length === 1) {
     const { label, shade } = tiles[0]!;
-    const amount = `${size(bytes)} · ${percent((100 * bytes) / total)}`;
+    const amount = `${sizeText(bytes)} · ${percent((100 * bytes) / total)}`;
     return (
       <div
         class={`tile ${shade}`}

@@ -1,9 +1,10 @@
 /** What fills the memory, and who causes the load. */
 
+import { durationText, sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
 import { type ClientUse, keyCountOf, type Overview, type Samples } from '../api/overview.js';
 import { visible } from '../ui/bytes.js';
-import { compact, count, counted, duration, percent, size } from '../ui/format.js';
+import { compact, count, counted, percent } from '../ui/format.js';
 import { Badge, Card, Stored, Table } from '../ui/parts.js';
 import { linkTo } from '../ui/route.js';
 import { bytesOf, MemoryMap, shadeOf } from './memory-map.js';
@@ -57,7 +58,7 @@ function Prefixes({ overview, samples }: { overview: Overview; samples: Samples 
               </>
             ),
           },
-          { title: 'Memory', class: 'number', cell: ({ bytes }) => size(bytes) },
+          { title: 'Memory', class: 'number', cell: ({ bytes }) => sizeText(bytes) },
           { title: 'Share', class: 'number', cell: ({ bytes }) => share(bytes, total) },
           { title: 'Keys', class: 'number', cell: ({ keys }) => count(keys) },
           {
@@ -109,9 +110,9 @@ function Clients({ clients }: { clients: readonly ClientUse[] }): VNode {
           { title: 'Protocol', cell: ({ protocol }) => <Badge>{protocol}</Badge> },
           { title: 'Connections', class: 'number', cell: (row) => count(row.connections) },
           { title: 'Ops/s', class: 'number', cell: (row) => rate(row) },
-          { title: 'In/s', class: 'number', cell: (row) => size(row.received_bytes_per_second) },
-          { title: 'Out/s', class: 'number', cell: (row) => size(row.sent_bytes_per_second) },
-          { title: 'Idle', class: 'number', cell: (row) => duration(1000 * row.idle_seconds) },
+          { title: 'In/s', class: 'number', cell: (row) => sizeText(row.received_bytes_per_second) },
+          { title: 'Out/s', class: 'number', cell: (row) => sizeText(row.sent_bytes_per_second) },
+          { title: 'Idle', class: 'number', cell: (row) => durationText(1000 * row.idle_seconds) },
         ]}
       />
     </Card>

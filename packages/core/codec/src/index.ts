@@ -590,7 +590,6 @@ export {
   type TraceContext,
 } from './session/traceparent.js';
 export { endpointOf, formatAddress, splitAddress } from './text/address.js';
-export { durationText } from './text/duration-text.js';
 export { didYouMean, misspelledOption } from './text/nearest.js';
 export { quantity } from './text/quantity.js';
 export { quoted } from './text/quoted.js';

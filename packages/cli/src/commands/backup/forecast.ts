@@ -1,5 +1,6 @@
 /** Estimates whether a backup fits beside a cluster's present data. */
 import { quantity, unitOf } from '@cashe/codec';
+import { sizeText } from '@cashe/codec/units';
 import {
   abandonedCopies,
   type Destination,
@@ -9,7 +10,6 @@ import {
   unlessFailed,
 } from '@cashe/migration/writing';
 import type { BackupPart, CacheSettings } from '@cashe/proto';
-import { sizeText } from '../../io/size-text.js';
 import {
   batchesOf,
   databaseOf,

@@ -1,11 +1,10 @@
 /** `cashe split`: starts a split, or shows its plan. */
-import { durationText } from '@cashe/codec';
+import { durationText, sizeText } from '@cashe/codec/units';
 import { PlanSplitResponse, type SplitGroupRequest } from '@cashe/proto';
 import type { CallOptions } from '../../connection/call-options.js';
 import type { OpenCluster } from '../../connection/cluster-client.js';
 import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
-import { sizeText } from '../../io/size-text.js';
 import { table } from '../../io/table.js';
 import type { SplitOptions } from '../../program/actions.js';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';

@@ -1,7 +1,7 @@
 /** Turns the result of `cashe import --dry-run` into settings and container sizes. */
+import { sizeText } from '@cashe/codec/units';
 import type { MemoryNeeds } from '@cashe/migration';
 import { containerBytesFor } from '@cashe/server/config';
-import { sizeText } from '../../io/size-text.js';
 
 const MIB = 1024 * 1024;
 /** Every cluster allows values of this size by default. */

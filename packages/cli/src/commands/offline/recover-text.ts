@@ -1,5 +1,5 @@
 /** Formats the report, the warnings and the next steps that `cashe recover` prints. */
-import { durationText } from '@cashe/codec';
+import { durationText } from '@cashe/codec/units';
 import type { RecoveryReport } from '@cashe/server/process';
 import { table } from '../../io/table.js';
 

@@ -1,6 +1,6 @@
 /** The lists of `cashe top`. Text that clients choose is in the last column. */
+import { sizeText } from '@cashe/codec/units';
 import type { GetOverviewResponse, PrefixUse } from '@cashe/proto';
-import { sizeText } from '../../io/size-text.js';
 import type { TopView } from './top-command.js';
 
 export interface TopList {

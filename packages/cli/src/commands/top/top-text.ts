@@ -1,8 +1,8 @@
 /** Lays out the cluster overview for a terminal of a given size. */
 
 import { printable } from '@cashe/codec';
+import { sizeText } from '@cashe/codec/units';
 import type { ActivityPoint, GetOverviewResponse, NodeOverview } from '@cashe/proto';
-import { sizeText } from '../../io/size-text.js';
 import { table } from '../../io/table.js';
 import type { TopView } from './top-command.js';
 import { count, listsOf, type TopList, totalOf } from './top-lists.js';

@@ -9,7 +9,7 @@ const members = [
   { nodeId: 'b', clientAddress: 'b', role: MemberRole.LEARNER },
 ];
 const step = { step: 'receiving a snapshot', percent: 42, remainingMs: 34_500 };
-const text = 'receiving a snapshot (42 %, 35 s left)';
+const text = 'receiving a snapshot (42 %, 35s left)';
 const options = { endpoints: ['a'], timeoutMs: 1_000, json: false };
 
 const open: OpenCluster = ([address]) => {

@@ -83,7 +83,7 @@ describe('recover', () => {
     expect(text).toContain(
       [
         'GROUP  LOG OF  VOTERS    COMMITTED  LAST TERM  LAST  NEWEST ENTRY',
-        `    0  n1      n1 n2 n3         40          3    42  ${newestEntry}  2 hours ago`,
+        `    0  n1      n1 n2 n3         40          3    42  ${newestEntry}  2h 1m ago`,
       ].join('\n'),
     );
     expect(text).toContain('n2      n2:3000  no answer: connection refused');

@@ -1,4 +1,4 @@
-import { durationText } from '../text/duration-text.js';
+import { durationText } from '../units.js';
 
 /** A step of starting a node, or of bringing a replica up to date. */
 export interface StepProgress {
@@ -9,7 +9,7 @@ export interface StepProgress {
   readonly remainingMs?: number | undefined;
 }
 
-/** For example "receiving a snapshot in group 2 (42 %, 35 s left)". */
+/** For example "receiving a snapshot in group 2 (42 %, 35s left)". */
 export function progressText({ group, step, percent, remainingMs }: StepProgress): string {
   const details = [
     ...(percent === undefined ? [] : [`${percent} %`]),

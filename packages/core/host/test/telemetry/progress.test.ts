@@ -24,14 +24,14 @@ describe('the progress of a step', () => {
     const { at } = meterOf();
     expect(at(0, { step, done: 0, total: 100 })).toBe('catching up in group 2 (0 %)');
     expect(at(2000, { step, done: 20, total: 130 })).toBe('catching up in group 2 (15 %)');
-    expect(at(4000, { step, done: 70, total: 140 })).toContain('(50 %, 10 s left)');
+    expect(at(4000, { step, done: 70, total: 140 })).toContain('(50 %, 10s left)');
   });
 
   it('is estimated anew for the next step', () => {
     const { at } = meterOf();
     at(0, { step: 'receiving a snapshot', done: 0, total: 1000 });
     at(9000, { step, done: 0, total: 10 });
-    expect(at(11_000, { step, done: 5, total: 10 })).toContain('(50 %, 2 s left)');
+    expect(at(11_000, { step, done: 5, total: 10 })).toContain('(50 %, 2s left)');
   });
 
   it('is logged every five seconds', () => {

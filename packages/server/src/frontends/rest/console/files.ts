@@ -40,6 +40,8 @@ export async function loadConsoleFiles(): Promise<ConsoleFiles> {
   const manifest = createRequire(import.meta.url).resolve('@cashe/console/package.json');
   const { resolve } = createRequire(manifest);
   const paths = new Map(Object.entries(libraries).map(([name, id]) => [name, resolve(id)]));
+  // Resolving the module by its name could find the package's CommonJS copy.
+  paths.set('lib/units.js', join(dirname(resolve('@cashe/codec/package.json')), 'dist/units.js'));
   for (const folder of ['static', 'dist'].map((name) => join(dirname(manifest), name))) {
     for (const name of await readdir(folder, { recursive: true })) {
       if (extname(name) in types) paths.set(name.replaceAll(sep, '/'), join(folder, name));

@@ -55,7 +55,7 @@ it('says what is wrong, the outage first', () => {
   ]);
   const steps = [{ group: 0, step: 'catching up', percent: 42, remainingMs: 200_000 }];
   expect(summaryOf([report({ leader: true }), report({}, { steps }), report({})]).problems).toEqual(
-    ['Node b is catching up (42 %, 3 min left).'],
+    ['Node b is catching up (42 %, 3m 20s left).'],
   );
   const health = { warnings: ['The cache on a is full.'], unreachableMembers: ['b', 'c'] };
   expect(summaryOf([report({ leader: true }, { health }), report({})]).problems).toEqual([
