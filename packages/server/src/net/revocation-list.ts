@@ -3,9 +3,10 @@
  * -gencrl`. OpenSSL's own check during the handshake is not used: it rejects every client once a
  * list is out of date, and it does not cover connections that are already open.
  *
- * A running node reloads its lists on the event loop. `X509Crl` of @peculiar/x509 takes more than
- * ten times as long as the DER reader below, which for thousands of entries exceeds an election
- * timeout. It also needs `reflect-metadata`, which changes a global of an embedding application.
+ * Node.js cannot list the serial numbers, and `X509Crl` of @peculiar/x509 parses all entries at
+ * once. By default it rejects a list of a few thousand. With a higher limit it takes ten times as
+ * long as the DER reader below, and a reload would block the event loop beyond an election timeout.
+ * It also needs `reflect-metadata`, which changes a global of an embedding application.
  */
 import { verify, type X509Certificate } from 'node:crypto';
 import type { Chain } from './certificate-chain.js';

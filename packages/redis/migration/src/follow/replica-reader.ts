@@ -1,4 +1,7 @@
-/** Reads what a Redis sends to a replica: replies, a snapshot, and then commands. */
+/**
+ * Reads what a Redis sends to a replica: replies, a snapshot, and then commands. `parseReply` needs
+ * a whole command in memory, where this reader cuts long arguments and still counts their bytes.
+ */
 import type { Duplex } from 'node:stream';
 import { type Bytes, encodeReply, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 

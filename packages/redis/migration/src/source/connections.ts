@@ -72,6 +72,7 @@ export class Connections {
   }
 }
 
+/** Not `formatAddress`: the journals of `--follow` store this form, also for an IPv6 host. */
 export function addressOf({ host, port }: RedisUrl): string {
   return `${host}:${port}`;
 }
