@@ -158,8 +158,6 @@ export interface CommandContext {
   select(index: number): void;
   /** Returns the number of this shard, then the start and end of each range of slots it owns. */
   shard(): number[];
-  /** Returns a text without spaces that changes whenever the committed key does. */
-  version(key: Bytes): Bytes;
   /**
    * Counts the first keys that have not changed since a state of this shard. Also returns the name
    * of the committed state, for a later call.

@@ -103,14 +103,6 @@ export const unchangedCommand: Command = {
   run: (context, args) => context.unchangedSince(args[1]!, args.slice(2)),
 };
 
-/** Nodes with release 0.5.0 send it in place of `cashe.unchanged`. */
-const versionsCommand: Command = {
-  ...describeManyCommand,
-  name: 'cashe.versions',
-  summary: 'Returns the versions of several keys, separated by spaces.',
-  run: (context, args) => args.slice(1).map(context.version, context).join(' '),
-};
-
 export const commands: readonly Command[] = [
   ...stringCommands,
   ...keyCommands,
@@ -132,7 +124,6 @@ const byName: ReadonlyMap<string, Command> = new Map(
     describeCommand,
     describeManyCommand,
     unchangedCommand,
-    versionsCommand,
     restoreGroupCommand,
     tidyCommand,
     reserveCommand,

@@ -592,13 +592,6 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return [value.type, revision, value.dataBytes, ttlMs, ...shown];
   }
 
-  version(key: Bytes): Bytes {
-    const { group = 0, view } = this.environment;
-    // The key's slot may have been in another shard meanwhile.
-    const changedAt = Math.max(this.#changedAt(key), view.stampOf?.([]).changedAt ?? 0);
-    return changedAt === Infinity ? `${group}@${view.nowMs}` : `${group}-${changedAt}`;
-  }
-
   unchangedSince(state: Bytes, keys: readonly Bytes[]): [count: number, state: Bytes] {
     const { changedAt = 0, revision = 0 } = this.environment.view.stampOf?.([]) ?? {};
     // Revisions are comparable only within one shard, and while it has the same keys.

@@ -63,19 +63,6 @@ it.each([
   expect(replies.map(({ length }) => length)).toEqual([2, 100_000, 1]);
 });
 
-it("changes a key's version with each write to it, even if the next undoes it", async () => {
-  const { read, write } = await startCommands();
-  const versions = await read('cashe.versions k');
-  const steps = [['SET k 1', 'DEL k'], ['SADD k 1'], ['SADD k 2'], ['EXPIRE k 900', 'PERSIST k']];
-  for (const commands of steps) {
-    await write('INCR other');
-    expect(await read('cashe.versions k')).toEqual(versions.slice(-1));
-    await write(...commands);
-    versions.push(...(await read('cashe.versions k')));
-  }
-  expect(new Set(versions).size).toBe(5);
-});
-
 it('counts the first keys that nothing has changed since a state', async () => {
   const { read, sim, write } = await startCommands();
   let state = 'none';

@@ -11,7 +11,7 @@ interface KeyRoom {
   readonly reserveBytes: number;
 }
 
-/** Resolves to undefined if the shard cannot say, as with a release before 0.9.0. */
+/** Resolves to undefined if the shard cannot say. */
 export async function roomOf(
   destination: Destination,
   database: number,
