@@ -2,7 +2,7 @@ import { quoted } from '@cashe/codec/api';
 import { checked, checkedCodec, jsonCodec } from '../codecs/codecs.js';
 import { keepingTypes, LossError, strictJson } from '../codecs/json-values.js';
 import { encodeRichJson } from '../codecs/rich-json.js';
-import { CasheError } from '../core/error.js';
+import { CasheError, messageOf } from '../core/error.js';
 import type { OptionTable } from '../core/option-check.js';
 import type { CachedKeys } from '../loading/cached-keys.js';
 import type { LoaderOptions } from '../loading/loaded-values.js';
@@ -633,7 +633,7 @@ function warnOnce(): (error: CasheError) => void {
 }
 
 function invalidValueError(what: string, key: string, cause: unknown): CasheError {
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = messageOf(cause);
   const details = { outcome: 'notCommitted', key, cause } as const;
   return new CasheError('INVALID_VALUE', `${what}: ${reason}`, details);
 }

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { CasheError } from '../core/error.js';
+import { invalid } from '../core/option-check.js';
 
 /** The type in which values are returned: a string or a Uint8Array. Writes accept both. */
 export type ValueFormat = 'string' | 'bytes';
@@ -15,26 +15,22 @@ function isWellFormed(text: string): boolean {
 export function bytesOf(key: string, value: string | Uint8Array, advice = ''): Uint8Array {
   if (typeof value !== 'string') {
     if (value instanceof Uint8Array) return value;
-    throw invalid(key, `a value must be a string or a Uint8Array${advice}`);
+    throw invalid(`a value must be a string or a Uint8Array${advice}`, key);
   }
   const bytes = Buffer.from(value, 'utf8');
   // Only a string with non-ASCII characters can contain a lone surrogate.
   if (bytes.length !== value.length && !isWellFormed(value)) {
-    throw invalid(key, 'the value has a lone surrogate, which UTF-8 cannot encode');
+    throw invalid('the value has a lone surrogate, which UTF-8 cannot encode', key);
   }
   return bytes;
 }
 
 export function textOf(key: string, value: Uint8Array): string {
   if (!isUtf8(value)) {
-    throw invalid(key, "the value is not UTF-8 text: read it with { as: 'bytes' }");
+    throw invalid("the value is not UTF-8 text: read it with { as: 'bytes' }", key);
   }
   const { buffer, byteLength, byteOffset } = value;
   // Received values are already Buffers. Wrapping one again would cost a third of this function's
   // time.
   return (value instanceof Buffer ? value : Buffer.from(buffer, byteOffset, byteLength)).toString();
-}
-
-function invalid(key: string, message: string): CasheError {
-  return new CasheError('INVALID_ARGUMENT', message, { outcome: 'notCommitted', key });
 }

@@ -1,4 +1,5 @@
 /** Calls a data source's `catchUp`, one at a time, and knows how recent the last ones are. */
+import { messageOf } from '../core/error.js';
 import { DELAY_MS_MAX } from '../core/option-check.js';
 import { nextTurn } from '../core/real-timers.js';
 import type { Scopes } from '../near/scopes.js';
@@ -33,10 +34,6 @@ export class SourceOutage {
     this.catchUps = catchUps;
     this.reason = `${what}: ${messageOf(error)}`;
   }
-}
-
-export function messageOf(error: unknown): string {
-  return String(Reflect.get(Object(error), 'message') ?? error);
 }
 
 export class CatchUps {

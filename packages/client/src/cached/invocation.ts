@@ -3,6 +3,7 @@
  * on to the outer function. See docs/internals/caching.md#cached-functions.
  */
 import { HIDDEN_TAG, quoted, sourceIn, sourceTag } from '@cashe/codec/api';
+import { messageOf } from '../core/error.js';
 import { freshMsOf, fullTags } from '../loading/loaded-values.js';
 import {
   type Found,
@@ -15,7 +16,7 @@ import {
 } from '../loading/source.js';
 import type { GetOrSetOptions } from '../options/options.js';
 import { releaseBeforeTimeout } from './blocked-runs.js';
-import { messageOf, SourceOutage } from './catch-ups.js';
+import { SourceOutage } from './catch-ups.js';
 import { type OwnedStamp, STAMPED_SOURCE, Stamping, wildcardFor } from './change-logs.js';
 import type { Definition, FunctionPorts, Identity } from './definition.js';
 import { Dependencies, NO_GROUP } from './dependencies.js';

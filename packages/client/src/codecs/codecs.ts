@@ -1,4 +1,5 @@
 import { bytesOf, textOf } from '../api/values.js';
+import { messageOf } from '../core/error.js';
 import type { ValueCodec } from '../options/options.js';
 import { LossError, requireRestored, strictJson } from './json-values.js';
 import type { StandardIssue, StandardSchema } from './standard-schema.js';
@@ -88,7 +89,7 @@ function readBackOf(
       codec.decode(typeof encoded === 'string' ? Buffer.from(encoded) : encoded),
     );
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = messageOf(cause);
     const advice = 'use a codec that keeps its types, such as richJsonCodec()';
     throw new LossError(`it could not be read back after encoding (${reason}): ${advice}`, {
       cause,

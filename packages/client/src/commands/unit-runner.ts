@@ -3,11 +3,12 @@
 import {
   asWoken,
   type Bytes,
-  COORDINATOR_KEY,
   type CommandUnit,
+  COORDINATOR_KEY,
   decodeCommandResult,
   decodeReply,
   errorTextOf,
+  listOf,
   type Op,
   opFor,
   type Reply,
@@ -42,7 +43,7 @@ import {
   type ScriptSource,
   sendUnit,
 } from './routing/send-unit.js';
-import { itemsOf, type Shards } from './routing/shards.js';
+import type { Shards } from './routing/shards.js';
 import { footprintOf } from './unit-footprint.js';
 
 export interface CommandPorts {
@@ -313,7 +314,7 @@ export class UnitRunner {
 function isPartial(result: Uint8Array): boolean {
   const reply = unlessMalformed(() => decodeReply(decodeCommandResult(result).replies[0] ?? ''));
   if (reply === undefined) return true;
-  const [shard, start, end] = itemsOf(itemsOf(reply)[0] ?? null).map(Number);
+  const [shard, start, end] = listOf(listOf(reply)[0] ?? null).map(Number);
   return shard !== undefined && !(start === 0 && end === SLOT_COUNT);
 }
 

@@ -97,3 +97,8 @@ export class CasheError extends Error {
 export function isRejected(error: unknown, code: CasheError['code']): boolean {
   return error instanceof CasheError && error.code === code && error.outcome === 'notCommitted';
 }
+
+/** The message of any thrown value. Avoids instanceof, which fails for errors from other realms. */
+export function messageOf(error: unknown): string {
+  return String(Reflect.get(Object(error), 'message') ?? error);
+}

@@ -8,7 +8,7 @@ import {
   TextInputError,
   yamlError,
 } from '@cashe/codec';
-import { CasheError } from '../core/error.js';
+import { CasheError, messageOf } from '../core/error.js';
 
 /**
  * Reads the nodes' client addresses from a JSON or YAML file. The file has either a
@@ -26,7 +26,7 @@ export async function endpointsFrom(file: string): Promise<string[]> {
     }
     return genesis.map(clientAddress);
   } catch (cause) {
-    const plain = cause instanceof Error ? cause.message : String(cause);
+    const plain = messageOf(cause);
     const reason = cause instanceof TextInputError ? cause.describe('the file') : plain;
     const expected =
       'cluster.genesis: [{ id, client, raft }], or nodes: { ID: { host, grpc_port } }';

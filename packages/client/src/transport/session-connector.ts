@@ -5,7 +5,7 @@ import {
   sessionRequestPieces,
 } from '@cashe/codec';
 import { endpointOf } from '@cashe/codec/api';
-import { CasheError, type CasheErrorCode } from '../core/error.js';
+import { CasheError, type CasheErrorCode, messageOf } from '../core/error.js';
 import type { Connector, Link, LinkFailure, LinkHandler, Topology } from '../core/ports.js';
 import { realTimers } from '../core/real-timers.js';
 import { randomFraction } from '../platform/unpatched.js';
@@ -86,7 +86,7 @@ function failedLink(handler: LinkHandler, failure: LinkFailure): Link {
 }
 
 export function noToken(error: unknown): never {
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   const message = `the token could not be read: ${reason}`;
   throw new CasheError('UNAUTHENTICATED', message, { outcome: 'notCommitted', cause: error });
 }

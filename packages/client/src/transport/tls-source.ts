@@ -6,6 +6,7 @@ import { X509Certificate } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { createSecureContext, type SecureContext } from 'node:tls';
 import { decodeCaPem, decodePem, TextInputError } from '@cashe/codec';
+import { messageOf } from '../core/error.js';
 import { invalid } from '../core/option-check.js';
 import { unreadableReason } from './secret-file.js';
 
@@ -90,7 +91,7 @@ export class TlsSource {
       const hint = key?.includes('ENCRYPTED')
         ? '; the key is encrypted, so check tls.passphrase'
         : '';
-      throw invalid(`tls: ${this.#names()} cannot be used: ${textOf(error)}${hint}`);
+      throw invalid(`tls: ${this.#names()} cannot be used: ${messageOf(error)}${hint}`);
     }
   }
 
@@ -153,14 +154,6 @@ async function fileStampOf(file: string): Promise<string> {
     const { dev, ino, size, mtimeMs, ctimeMs } = await stat(file);
     return [dev, ino, size, mtimeMs, ctimeMs].join('/');
   } catch (error) {
-    return textOf(error);
+    return messageOf(error);
   }
-}
-
-/** Avoids `instanceof`, because Node's errors may come from another realm. */
-function textOf(error: unknown): string {
-  if (typeof error === 'object' && error !== null && 'message' in error) {
-    return String(error.message);
-  }
-  return String(error);
 }

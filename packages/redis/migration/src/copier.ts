@@ -1,5 +1,5 @@
 /** Writes the keys and function libraries of a source to the cluster, and reports each outcome. */
-import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX } from '@cashe/codec';
+import { type Bytes, DATABASE_COUNT, KEY_BYTES_MAX, listOf } from '@cashe/codec';
 import type { Destination } from './destination/destination.js';
 import { EvictionGuard, exceededLimit, wouldEvict } from './destination/eviction-guard.js';
 import { KeyWriter } from './destination/key-writer.js';
@@ -8,7 +8,7 @@ import type { Staging } from './destination/staging.js';
 import type { ImportReport } from './import-report.js';
 import type { ImportedKeys } from './imported-keys.js';
 import { type Page, Skip, type SourceKey } from './page.js';
-import { listOf, type Readable, RedisError } from './source/redis-source.js';
+import { type Readable, RedisError } from './source/redis-source.js';
 
 export type ServerCheck = (redis: Readable) => Promise<void>;
 

@@ -1,8 +1,8 @@
 /** Reads what the servers of a source hold besides keys: function libraries and search indexes. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, listOf } from '@cashe/codec';
 import { unlessRejected } from './source/key-reader.js';
 import { infoOf } from './source/redis-info.js';
-import { listOf, type Readable, recordOf, textOf } from './source/redis-source.js';
+import { type Readable, recordOf, textOf } from './source/redis-source.js';
 
 interface Extras {
   /** The code of each function library, by name. */

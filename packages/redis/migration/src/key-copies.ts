@@ -1,8 +1,8 @@
 /** Copies keys of the selected database of a Redis, in concurrent batches of limited size. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, listOf } from '@cashe/codec';
 import { BATCH_BYTES_MAX, type Copier, reasonOf } from './copier.js';
 import { describeKey, pagesOf, type RedisKey } from './source/key-reader.js';
-import { listOf, type Readable, textOf } from './source/redis-source.js';
+import { type Readable, textOf } from './source/redis-source.js';
 
 const SCAN_COUNT = 500;
 

@@ -1,11 +1,11 @@
 /** Rejects a source that is the destination cluster, where copies would undo newer writes. */
 import { randomUUID } from 'node:crypto';
 import { CasheError } from '@cashe/client';
-import { type Reply, unitOf } from '@cashe/codec';
+import { listOf, type Reply, unitOf } from '@cashe/codec';
 import { CommandError, exitCodes } from '@cashe/codec/failures';
 import type { ClusterClient } from './ports.js';
 import { fieldIn, infoOf } from './source/redis-info.js';
-import { listOf, type Readable, RedisError } from './source/redis-source.js';
+import { type Readable, RedisError } from './source/redis-source.js';
 
 /** The marker key expires if the import is killed before it can delete it. */
 const MARKER_TTL_SECONDS = '600';

@@ -115,7 +115,7 @@ function groupStatus(view: GroupView): GroupStatus {
   };
 }
 
-function digestText({ high, low }: StateDigest): string {
+export function digestText({ high, low }: StateDigest): string {
   const hex = (half: number): string => half.toString(16).padStart(8, '0');
   return hex(high) + hex(low);
 }

@@ -6,16 +6,16 @@ import {
   type CommandArgs,
   epochsAgree,
   errorTextOf,
+  listOf,
   nextCovered,
   type Reply,
+  scanShards,
   type ShardReply,
   SLOT_COUNT,
-  scanShards,
 } from '@cashe/codec';
 import { randomFraction } from '../../platform/unpatched.js';
 import { runFunctionCommand } from './functions.js';
 import {
-  itemsOf,
   partlyApplied,
   partlyAppliedReply,
   queryShard,
@@ -97,15 +97,15 @@ async function visitShards(
 function merged(name: string, replies: readonly Reply[]): Reply {
   const first = replies[0]!;
   if (replies.length === 1) return first;
-  if (name === 'keys') return replies.flatMap(itemsOf);
+  if (name === 'keys') return replies.flatMap(listOf);
   if (name === 'dbsize') return replies.reduce((sum: number, reply) => sum + Number(reply), 0);
   if (name === 'randomkey') {
     const keys = replies.filter((key) => key !== null);
     return keys[Math.floor(randomFraction() * keys.length)] ?? null;
   }
   // For SCRIPT EXISTS, a script exists only if every shard has it.
-  if (name === 'script' && typeof itemsOf(first)[0] === 'number') {
-    return itemsOf(first).map((_, at) => (replies.every((one) => itemsOf(one)[at] === 1) ? 1 : 0));
+  if (name === 'script' && typeof listOf(first)[0] === 'number') {
+    return listOf(first).map((_, at) => (replies.every((one) => listOf(one)[at] === 1) ? 1 : 0));
   }
   return first;
 }

@@ -7,12 +7,13 @@ import {
   compareSpans,
   errorReply,
   errorTextOf,
+  listOf,
   type ReadStamp,
   type Reply,
   STAMP_COMMAND,
 } from '@cashe/codec';
 import { CrossingReply, isCrossing } from './crossing.js';
-import { ABORTED, itemsOf, keysIn, type Shards } from './shards.js';
+import { ABORTED, keysIn, type Shards } from './shards.js';
 
 interface Stamp extends ReadStamp {
   readonly shard: number;
@@ -71,9 +72,9 @@ async function runPass(shards: Shards, read: Read, stampArgs: readonly string[])
     if (error !== undefined) return errorReply(error);
     lacksVersions ||= replies === null;
     if (replies === null) return null;
-    const [stamp = null, reply = null] = itemsOf(replies);
-    const [shard = 0, revision = 0, changedAt = 0] = itemsOf(stamp).map(Number);
-    stamps.set(unit, { shard, revision, changedAt, span: String(itemsOf(stamp)[3]) });
+    const [stamp = null, reply = null] = listOf(replies);
+    const [shard = 0, revision = 0, changedAt = 0] = listOf(stamp).map(Number);
+    stamps.set(unit, { shard, revision, changedAt, span: String(listOf(stamp)[3]) });
     shards.revisions.set(shard, Math.max(revision, shards.revisions.get(shard) ?? 0));
     return reply;
   };

@@ -1,15 +1,16 @@
 /** Sends one command or transaction until it has a reply. */
 import {
-  type Bytes,
   blankFor,
+  type Bytes,
   type CommandRequest,
-  type CommandUnit,
   commandRequestBytes,
+  type CommandUnit,
   decodeCommandResult,
   decodeReply,
-  ENTRY_BYTES_FLOOR,
   encodeCommandRequest,
+  ENTRY_BYTES_FLOOR,
   errorTextOf,
+  listOf,
   type Op,
   opFor,
   type Reply,
@@ -17,7 +18,6 @@ import {
 import { CasheError } from '../../core/error.js';
 import { CrossingReply } from './crossing.js';
 import { ScriptErrorReply } from './script-error.js';
-import { itemsOf } from './shards.js';
 
 export interface ScriptSource {
   readonly digest: Bytes;
@@ -107,7 +107,7 @@ export async function sendUnit(
 }
 
 function hasCompileError(reply: Reply): boolean {
-  return [reply, ...itemsOf(reply)].some((one) => errorTextOf(one)?.startsWith(COMPILE_ERROR));
+  return [reply, ...listOf(reply)].some((one) => errorTextOf(one)?.startsWith(COMPILE_ERROR));
 }
 
 function opOf(request: CommandRequest, { isFromPort, isReadOnly, routingKey }: UnitRequest): Op {

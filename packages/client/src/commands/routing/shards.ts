@@ -5,13 +5,13 @@ import {
   type CommandUnit,
   errorReply,
   errorTextOf,
-  isArrayReply,
+  listOf,
   type Reply,
   type ShardReply,
   type SlotRun,
   watchedKeyOf,
 } from '@cashe/codec';
-import { CasheError } from '../../core/error.js';
+import { CasheError, messageOf } from '../../core/error.js';
 import type { KnownOwners } from './known-owners.js';
 
 export interface CommandTraits {
@@ -61,12 +61,12 @@ export async function queryShard(
 ): Promise<ShardReply> {
   const unit = { commands: [['cashe.shard'], args], isTransaction: true, watches: [] };
   const replies = await shards.run(unit, slot);
-  const [owned = null, reply = null] = itemsOf(replies);
+  const [owned = null, reply = null] = listOf(replies);
   const error = errorTextOf(replies) ?? errorTextOf(owned);
   if (error !== undefined) {
     return { reply: errorReply(error.replace(ABORTED, '')), shard: 0, runs: [], keyEpoch: 0 };
   }
-  const [shard = 0, ...bounds] = itemsOf(owned).map(Number);
+  const [shard = 0, ...bounds] = listOf(owned).map(Number);
   const runs: SlotRun[] = [];
   for (let at = 0; at < bounds.length; at += 2) {
     runs.push({ start: bounds[at]!, end: bounds[at + 1]! });
@@ -75,17 +75,13 @@ export async function queryShard(
   return { reply, shard, runs, keyEpoch };
 }
 
-export function itemsOf(reply: Reply): readonly Reply[] {
-  return isArrayReply(reply) ? reply : [];
-}
-
 /**
  * Converts the error of one shard in a multi-shard write to UNKNOWN_OUTCOME, because the write may
  * have taken effect on other shards.
  */
 export function partlyApplied(error: unknown): unknown {
   if (isUnknownOutcome(error)) return error;
-  const reason = error instanceof Error ? error.message : String(error);
+  const reason = messageOf(error);
   const message = `the command may have run on only some shards (${reason})`;
   return new CasheError('UNKNOWN_OUTCOME', message, { outcome: 'unknown', cause: error });
 }

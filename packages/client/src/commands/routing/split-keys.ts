@@ -5,18 +5,13 @@ import {
   type Crossing,
   errorTextOf,
   isArrayReply,
+  listOf,
   type Reply,
   unitOf,
 } from '@cashe/codec';
 import { isCrossing } from './crossing.js';
 import type { KnownOwners } from './known-owners.js';
-import {
-  isUnknownOutcome,
-  itemsOf,
-  partlyApplied,
-  partlyAppliedReply,
-  type Shards,
-} from './shards.js';
+import { isUnknownOutcome, partlyApplied, partlyAppliedReply, type Shards } from './shards.js';
 
 /** A key, and its position among the command's keys. */
 interface Item {
@@ -113,7 +108,7 @@ function merged(parts: readonly Part[], isWrite: boolean): Reply {
   if (!isArrayReply(first)) return first;
   const values = new Array<Reply>(parts.reduce((sum, { items }) => sum + items.length, 0));
   for (const { items, reply } of parts) {
-    for (const [at, { position }] of items.entries()) values[position] = itemsOf(reply)[at] ?? null;
+    for (const [at, { position }] of items.entries()) values[position] = listOf(reply)[at] ?? null;
   }
   return values;
 }

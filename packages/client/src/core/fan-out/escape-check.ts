@@ -13,14 +13,14 @@
  */
 import {
   ARRIVAL_COMMAND,
-  type Bytes,
   binaryOfText,
+  type Bytes,
   type CommandArgs,
   compareSpans,
   decodeCommandResult,
   decodeReply,
   encodeCommandRequest,
-  isArrayReply,
+  listOf,
   type Op,
   opFor,
   type Reply,
@@ -96,8 +96,8 @@ export class EscapeCheck {
   }
 
   #addReply(group: number, reply: Reply): void {
-    const [owned = [], before = [], arrival = []] = itemsOf(reply).map((one) =>
-      itemsOf(one).map(Number),
+    const [owned = [], before = [], arrival = []] = listOf(reply).map((one) =>
+      listOf(one).map(Number),
     );
     this.#lacksReply ||= owned[0] !== group;
     this.#hasLostKeys ||= !this.#stillOwns(group, owned.slice(1));
@@ -123,10 +123,6 @@ export class EscapeCheck {
     }
     return !left.includes(group) && keyEpoch === (this.#done.get(group)!.keyEpoch ?? 0);
   }
-}
-
-function itemsOf(reply: Reply): readonly Reply[] {
-  return isArrayReply(reply) ? reply : [];
 }
 
 function spanOf([term = 0, number = 0]: readonly number[]): SpanId {

@@ -46,6 +46,11 @@ export function isArrayReply(reply: Reply): reply is readonly Reply[] {
   return Array.isArray(reply);
 }
 
+/** The items of an array. Any other reply has none. */
+export function listOf(reply: Reply): readonly Reply[] {
+  return isArrayReply(reply) ? reply : [];
+}
+
 /** Returns the text of an error reply, or undefined for any other reply. */
 export function errorTextOf(reply: Reply): Bytes | undefined {
   if (reply === null || typeof reply !== 'object' || isArrayReply(reply)) return undefined;

@@ -9,7 +9,7 @@
  * packed cursor equals the shard's own cursor.
  */
 import { SLOT_COUNT } from '../cluster/slot.js';
-import { isArrayReply, type Reply } from './reply.js';
+import { listOf, type Reply } from './reply.js';
 import type { CommandArgs } from './request.js';
 import { nextCovered } from './unit-scope.js';
 
@@ -50,9 +50,9 @@ export function* scanShards(args: CommandArgs, covered: Uint8Array | undefined):
   let found: readonly Reply[] = [];
   for (let text = '', slot = -1; ; ) {
     const reply = yield* scanRun(slot < 0 ? args : args.with(1, text), covered);
-    const [next, keys] = itemsOf(reply);
+    const [next, keys] = listOf(reply);
     if (keys === undefined) return reply;
-    found = found.concat(itemsOf(keys));
+    found = found.concat(listOf(keys));
     text = String(next);
     const nextSlot = Math.floor(Number(text) / SHARD_CURSORS / FINGERPRINTS);
     const startsRun = nextSlot > slot && Number(text) % SHARD_CURSORS === 0;
@@ -74,7 +74,7 @@ function* scanRun(args: CommandArgs, covered: Uint8Array | undefined): Steps {
   if (slot < 0) return ['0', []];
 
   const { keyEpoch, reply, shard, runs } = yield { args: [name, String(own), ...options], slot };
-  const [next, keys] = itemsOf(reply);
+  const [next, keys] = listOf(reply);
   if (keys === undefined) return reply;
   const run = runs.find(({ start, end }) => start <= slot && slot < end);
   const moves = Math.floor(keyEpoch / 2);
@@ -95,8 +95,4 @@ function fingerprintOf(shard: number, { start, end }: SlotRun, moves: number): n
 
 function cursorOf(slot: number, fingerprint: number, own: number): string {
   return String((slot * FINGERPRINTS + fingerprint) * SHARD_CURSORS + own);
-}
-
-function itemsOf(reply: Reply): readonly Reply[] {
-  return isArrayReply(reply) ? reply : [];
 }

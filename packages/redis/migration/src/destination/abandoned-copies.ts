@@ -1,7 +1,7 @@
 /** Finds the temporary keys that a killed restore or import has left. */
 import { setTimeout } from 'node:timers/promises';
-import { type Bytes, DATABASE_COUNT } from '@cashe/codec';
-import { listOf, textOf } from '../source/redis-source.js';
+import { type Bytes, DATABASE_COUNT, listOf } from '@cashe/codec';
+import { textOf } from '../source/redis-source.js';
 import { clusterReader } from './cluster-reader.js';
 import type { Destination } from './destination.js';
 import { isStagingName, STAGING_MARK } from './staging-names.js';

@@ -1,8 +1,7 @@
 /** A queue of one key's unwritten pages, which knows the memory that they need in a cluster. */
 import { deserialize, serialize } from 'node:v8';
-import type { CommandArgs } from '@cashe/codec';
+import { type CommandArgs, listOf } from '@cashe/codec';
 import { commandsOf, type Page, Skip } from '../page.js';
-import { listOf } from '../source/redis-source.js';
 import type { DryRun } from './dry-run.js';
 import { openDryRun } from './open-dry-run.js';
 import { rejectionOf } from './page-writer.js';

@@ -5,10 +5,10 @@ import {
   type CommandArgs,
   type CommandUnit,
   errorTextOf,
+  listOf,
   type Reply,
 } from '@cashe/codec';
 import { commandsOf, expiryOfItem, type Page, Skip, type SourceKey, TOO_LARGE } from '../page.js';
-import { listOf } from '../source/redis-source.js';
 
 export const EVICTED = 'the key was evicted while it was being copied';
 

@@ -2,9 +2,8 @@
  * Sends expiries as times on the cluster's clock. A TTL would start only when the cluster runs the
  * write, and so grow by the time that the write has waited in a queue.
  */
-import { type CommandArgs, unitOf } from '@cashe/codec';
+import { type CommandArgs, listOf, unitOf } from '@cashe/codec';
 import type { Destination } from '../destination/destination.js';
-import { listOf } from '../source/redis-source.js';
 
 const SAMPLE_EVERY_MS = 5000;
 const FIRST_SAMPLES = 3;

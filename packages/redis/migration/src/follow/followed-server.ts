@@ -1,12 +1,12 @@
 /** The replication stream of one server, and the scans that its keys still need. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, listOf } from '@cashe/codec';
 import type { Destination } from '../destination/destination.js';
 import type { Page } from '../page.js';
 import { addressOf, type Connections } from '../source/connections.js';
 import { type RedisKey, unlessRejected } from '../source/key-reader.js';
 import type { ServerState } from '../source/layout.js';
 import type { LiveSource } from '../source/live-source.js';
-import { listOf, NotReady, nameOf, type Readable, textOf } from '../source/redis-source.js';
+import { NotReady, nameOf, type Readable, textOf } from '../source/redis-source.js';
 import { ChangedKeys } from './changed-keys.js';
 import { LargeKeys } from './large-keys.js';
 import { ReplicaLink } from './replica-link.js';

@@ -3,7 +3,13 @@
  * replication offset, and then gets the commands after that offset. A hash needs no offset, because
  * its changed fields are read again. After any surprise, the key is copied whole again.
  */
-import { type Bytes, type CommandArgs, type Reply, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
+import {
+  type Bytes,
+  type CommandArgs,
+  listOf,
+  type Reply,
+  VALUE_BYTES_MAX_LIMIT,
+} from '@cashe/codec';
 import { openPayload, RdbError, readValue } from '@cashe/commands';
 import type { Destination } from '../destination/destination.js';
 import { rejectionOf } from '../destination/page-writer.js';
@@ -11,7 +17,7 @@ import { checkedParts, pagesOf as pagesOfParts } from '../files/rdb-pages.js';
 import { EXPIRY_MS_MAX, PAGE_BYTES, PAGE_ITEMS_MAX, type Page, Skip } from '../page.js';
 import { fieldTtls, pagesOf, type RedisKey, timed, unlessRejected } from '../source/key-reader.js';
 import { offsetIn } from '../source/redis-info.js';
-import { listOf, type Readable, recordOf, textOf } from '../source/redis-source.js';
+import { type Readable, recordOf, textOf } from '../source/redis-source.js';
 import { groupItemOf } from '../source/stream-reader.js';
 import { type EditedKey, type KeyEdits, weightOf } from './key-edits.js';
 

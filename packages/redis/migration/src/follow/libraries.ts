@@ -1,10 +1,11 @@
 /** Keeps the cluster's function libraries equal to those of the source. */
+import { listOf } from '@cashe/codec';
 import { CommandError, exitCodes } from '@cashe/codec/failures';
 import type { Copier } from '../copier.js';
 import { clusterReader } from '../destination/cluster-reader.js';
 import { readExtras } from '../extras.js';
 import type { LiveSource } from '../source/live-source.js';
-import { listOf, recordOf } from '../source/redis-source.js';
+import { recordOf } from '../source/redis-source.js';
 
 /** The names of imported libraries are recorded as the keys of this database. */
 const LIBRARIES = -1;

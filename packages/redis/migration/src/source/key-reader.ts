@@ -1,7 +1,7 @@
 /** Reads a key from a running Redis in pages. */
-import { type Bytes, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
+import { type Bytes, listOf, VALUE_BYTES_MAX_LIMIT } from '@cashe/codec';
 import { PAGE_BYTES, PAGE_ITEMS_MAX, type Page, Skip, type SourceKey, TOO_LARGE } from '../page.js';
-import { listOf, type Readable, RedisError, textOf } from './redis-source.js';
+import { type Readable, RedisError, textOf } from './redis-source.js';
 import { streamPages } from './stream-reader.js';
 
 export interface RedisKey extends SourceKey {

@@ -9,12 +9,12 @@ import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { partsOfError } from '@cashe/client/commands';
 import {
-  type Bytes,
   binaryOfText,
+  type Bytes,
   encodeReply,
   errorTextOf,
   formatAddress,
-  isArrayReply,
+  listOf,
   parseReply,
   type Reply,
 } from '@cashe/codec';
@@ -177,10 +177,6 @@ export function dial({ host, port, isTls }: RedisUrl, ca: Buffer | undefined): S
 export function loginOf({ user, password }: RedisUrl): Bytes[] {
   if (user === '' && password === '') return ['PING'];
   return ['AUTH', ...(user === '' ? [password] : [user, password]).map(binaryOfText)];
-}
-
-export function listOf(reply: Reply): readonly Reply[] {
-  return isArrayReply(reply) ? reply : [];
 }
 
 export function textOf(reply: Reply): Bytes {

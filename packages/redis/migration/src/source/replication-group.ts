@@ -2,12 +2,13 @@
  * Finds the current primary of a Redis that is not a cluster. The import keeps reading from one
  * server, whatever its role, and moves only when that server fails and another has taken over.
  */
+import { listOf } from '@cashe/codec';
 import { CommandError } from '@cashe/codec/failures';
 import { addressOf, type Connections } from './connections.js';
 import { unlessRejected } from './key-reader.js';
 import { type Layout, type Locator, type ServerState, stateOf } from './layout.js';
 import { fieldIn } from './redis-info.js';
-import { isTransient, listOf, NotReady, nameOf, RedisError } from './redis-source.js';
+import { isTransient, NotReady, nameOf, RedisError } from './redis-source.js';
 import type { RedisUrl } from './redis-url.js';
 
 const CHAIN_MAX = 8;

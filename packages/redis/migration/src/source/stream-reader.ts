@@ -1,8 +1,8 @@
 /** Reads a stream from a running Redis, with its counters and its consumer groups. */
-import type { Bytes } from '@cashe/codec';
+import { type Bytes, listOf } from '@cashe/codec';
 import { PRODUCERS_LOST } from '@cashe/commands';
 import { EMPTY_STREAM, PAGE_ITEMS_MAX, type Page, streamStatePage } from '../page.js';
-import { listOf, type Readable, recordOf, textOf } from './redis-source.js';
+import { type Readable, recordOf, textOf } from './redis-source.js';
 
 const ID_PART_LIMIT = 2n ** 64n;
 

@@ -23,6 +23,7 @@ import {
 import { configurationCodec } from '../../rpc/configuration-codec.js';
 import { errorText } from '../../system/errors.js';
 import { realScheduler } from '../../system/real-time.js';
+import { digestText } from '../../wire/cluster-views.js';
 import { isUsed, logError, missingRecord, recordError } from '../bootstrap/directory-owner.js';
 import { decodeIdentity, type Genesis, type Identity, readGenesis } from '../bootstrap/records.js';
 
@@ -223,7 +224,7 @@ class Verifier {
       if (reported !== own) throw new Error(`it has ${own}, but the log says ${reported}`);
       this.#restored.set(file, store);
     }
-    const digest = digestText(store);
+    const digest = digestText(store.digest());
     return { file, group, meta, bytes, digest, current: log !== undefined };
   }
 
@@ -265,7 +266,7 @@ class Verifier {
         ),
       () => this.#storage.placeOf(group, base.appliedIndex + 1),
     );
-    return booted && { appliedIndex: base.appliedIndex, digest: digestText(base) };
+    return booted && { appliedIndex: base.appliedIndex, digest: digestText(base.digest()) };
   }
 
   #baseOf(log: GroupLog, genesis: Genesis | undefined): StateMachine | undefined {
@@ -357,9 +358,4 @@ function restore(
       else resolve({ store, reader: opened });
     });
   });
-}
-
-function digestText(store: StateMachine): string {
-  const { high, low } = store.digest();
-  return [high, low].map((word) => word.toString(16).padStart(8, '0')).join('');
 }

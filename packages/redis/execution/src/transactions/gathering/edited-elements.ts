@@ -3,7 +3,7 @@
  * position, so that pushing to a long list, or trimming it, fetches none of its elements.
  */
 import type { Bytes, OrderedMap } from '@cashe/codec';
-import { type FetchedElements, partition } from './fetched-elements.js';
+import { type FetchedElements, firstWhere, partition } from './fetched-elements.js';
 
 /** A deleted range of the fetched elements, and the size of those before it. */
 interface Gap {
@@ -169,17 +169,6 @@ export class EditedElements implements OrderedMap {
 /** Encodes a rank as a string that sorts in numeric order. */
 function holeOf(baseRank: number): Bytes {
   return String(baseRank).padStart(10, '0');
-}
-
-/** Binary search for the first number from `start` on that satisfies `holds`, or else `end`. */
-function firstWhere(start: number, end: number, holds: (number: number) => boolean): number {
-  let [low, high] = [start, end];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 /** Merges two sorted lists of elements, each followed by its value. */

@@ -157,11 +157,16 @@ export class FetchedElements {
 
 /** Returns the index of the first item for which `isBefore` is false. */
 export function partition<Item>(items: readonly Item[], isBefore: (item: Item) => boolean): number {
-  let [low, high] = [0, items.length];
+  return firstWhere(0, items.length, (index) => !isBefore(items[index]!));
+}
+
+/** Binary search for the first number from `start` on that satisfies `holds`, or else `end`. */
+export function firstWhere(start: number, end: number, holds: (number: number) => boolean): number {
+  let [low, high] = [start, end];
   while (low < high) {
     const middle = (low + high) >>> 1;
-    if (isBefore(items[middle]!)) low = middle + 1;
-    else high = middle;
+    if (holds(middle)) high = middle;
+    else low = middle + 1;
   }
   return low;
 }

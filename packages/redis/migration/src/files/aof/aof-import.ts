@@ -6,6 +6,7 @@ import {
   type Bytes,
   DATABASE_COUNT,
   errorTextOf,
+  listOf,
   type Reply,
   unitOf,
   VALUE_BYTES_MAX_LIMIT,
@@ -23,7 +24,7 @@ import { runLocally } from '../../destination/local-commands.js';
 import type { ImportReport } from '../../import-report.js';
 import { copyDatabase } from '../../key-copies.js';
 import { commandsOf, Skip } from '../../page.js';
-import { listOf, type Readable, RedisError } from '../../source/redis-source.js';
+import { type Readable, RedisError } from '../../source/redis-source.js';
 import { ONE_PRIMARY } from '../rdb-import.js';
 import type { RdbInput } from '../rdb-input.js';
 import { checkedParts, type KeyRecord, pagesOf } from '../rdb-pages.js';

@@ -1,7 +1,7 @@
 /** Replays the commands of newer servers, and those that only servers write, except for streams. */
-import { type Bytes, type CommandArgs, redisSlotOf } from '@cashe/codec';
+import { type Bytes, type CommandArgs, listOf, redisSlotOf } from '@cashe/codec';
 import { PAGE_ITEMS_MAX } from '../../page.js';
-import { listOf, RedisError, textOf } from '../../source/redis-source.js';
+import { RedisError, textOf } from '../../source/redis-source.js';
 import type { Form, Replay } from './replay.js';
 
 /** `first` is a byte of the first key; `once` and `twice` have the bits set in that many others. */

@@ -1,8 +1,8 @@
 /** Replays the stream commands of Redis 8 with the commands that Cashe has. */
-import type { Bytes, CommandArgs } from '@cashe/codec';
+import { type Bytes, type CommandArgs, listOf } from '@cashe/codec';
 import { PRODUCERS_LOST } from '@cashe/commands';
 import { PAGE_ITEMS_MAX } from '../../page.js';
-import { listOf, recordOf, textOf } from '../../source/redis-source.js';
+import { recordOf, textOf } from '../../source/redis-source.js';
 import { loggedTrimOf } from '../../stream-trim.js';
 import type { Form, Replay } from './replay.js';
 
