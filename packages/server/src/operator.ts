@@ -3,7 +3,6 @@
 
 export { changesMessage, policyMessage, policyOf } from '@cashe/codec';
 export { newToken, tokenSha256 } from './frontends/shared/tokens.js';
-export { endingWithChannel } from './net/grpc-js/ending-credentials.js';
 export { mismatchText, principalOf } from './net/identity-rules.js';
 export { RevocationListError, readRevocationLists } from './net/revocation-list.js';
 export { settingsOf } from './wire/cluster-settings.js';

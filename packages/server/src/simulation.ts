@@ -19,7 +19,6 @@ export { type AdmissionPorts, admit, existingAdmission } from './node/bootstrap/
 export { BootstrapResponder } from './node/bootstrap/bootstrap.js';
 export { foundersHash } from './node/bootstrap/configuration-hashes.js';
 export { JoinRejectedError, type MemberClient } from './node/bootstrap/join.js';
-export { type Genesis, newGenesisRecord, readGenesis } from './node/bootstrap/records.js';
 export { keepRecordCurrent } from './node/membership.js';
 export { Storage } from './node/wiring/storage.js';
 export type { BootstrapHandler } from './rpc/bootstrap-rpc.js';

@@ -25,16 +25,15 @@ export {
   WAIT_LIMITS,
   type WaitPlan,
 } from './blocking/blocked-command.js';
-export { type PollPorts, Polls, type WaitPart } from './blocking/polls.js';
+export { Polls, type WaitPart } from './blocking/polls.js';
 export { createCommands } from './commands.js';
 export { commandTable } from './gen/table.js';
 export { failureOfReply, partsOfError } from './reply-errors.js';
-export { numberOfDouble, pairsOf, replyJson } from './reply-json.js';
+export { replyJson } from './reply-json.js';
 export { awaitApplied } from './routing/across-shards.js';
 export { runAcrossShards, runUnit, spansShards } from './routing/driver.js';
 export { KnownOwners } from './routing/known-owners.js';
 export { scriptWritesOf } from './routing/script-error.js';
 export { sendUnit, type UnitSettings } from './routing/send-unit.js';
 export { type CommandTraits, keysIn, type Routing, type Shards } from './routing/shards.js';
-export { runPerShard } from './routing/split-keys.js';
 export { UnitRunner } from './unit-runner.js';

@@ -11,22 +11,9 @@ export {
 export type { Caller, CallTrace, OpCall } from './calls/op-call.js';
 export type { AnnouncedPauses } from './connections/announced-pauses.js';
 export { type Core, createCore } from './dispatch/core.js';
-export type { Failure } from './error.js';
-export {
-  CasheError,
-  type CasheErrorCode,
-  type CasheErrorDetails,
-  type CasheOutcome,
-} from './error.js';
+export { CasheError, type CasheErrorCode, type CasheOutcome } from './error.js';
 export { describeResponse, errorCodeOf } from './lanes/retry.js';
-export {
-  checkedOptions,
-  numberRule,
-  type OptionTable,
-  oneOf,
-  rule,
-  timeoutRule,
-} from './option-check.js';
+export { checkedOptions, numberRule, type OptionTable, oneOf, rule } from './option-check.js';
 export { breakAfterMsOf, type CoreOptions, coreDefaults } from './options.js';
 export type {
   Clock,
@@ -34,7 +21,6 @@ export type {
   Link,
   LinkFailure,
   LinkHandler,
-  Ports,
   Random,
   Scheduler,
   TimerHandle,

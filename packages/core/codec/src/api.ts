@@ -1,7 +1,6 @@
 // @cashe/codec/api is internal. It has what the SDK needs before it connects, so that importing the
 // SDK loads only half of this package.
 export { hashTag } from './cluster/slot.js';
-export { Code } from './code.js';
 export { BATCH_BYTES_TARGET, CLIENT_NAME_BYTES_MAX, TAGS_MAX, transferMs } from './limits.js';
 export {
   ALWAYS_STALE_MS,
@@ -62,7 +61,7 @@ export {
   type WatchQuery,
 } from './ops/watch.js';
 export { coarsenTags, isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
-export { type Endpoint, endpointOf, formatAddress, splitAddress } from './text/address.js';
+export { type Endpoint, endpointOf } from './text/address.js';
 export { misspelledOption } from './text/nearest.js';
 export { quoted } from './text/quoted.js';
 export { printable, redactAddress, redactSecrets } from './text/safe-text.js';

@@ -4,7 +4,6 @@ export {
   ANY_NODE,
   type Authorizer,
   allows,
-  bindingMatches,
   isOpenPolicy,
   mayActAsNode,
   missingPermission,
@@ -134,12 +133,7 @@ export {
   slotOfKeyAt,
 } from './cluster/slot.js';
 export { initialSlots, packSlots, type SlotMap, unpackSlots } from './cluster/slot-map.js';
-export {
-  AUTO_SPLIT_FORMAT,
-  allowsAutoSplit,
-  describeSplitHolds,
-  SplitHold,
-} from './cluster/split-holds.js';
+export { allowsAutoSplit, describeSplitHolds, SplitHold } from './cluster/split-holds.js';
 export { progressText, type StepProgress } from './cluster/step-progress.js';
 export { Code, type CodeName, Consistency, codeName, codeOf, Outcome } from './code.js';
 export {
@@ -248,7 +242,6 @@ export {
   mapReply,
   NULL_ARRAY,
   OK_REPLY,
-  type ParsedReply,
   parseReply,
   type Protocol,
   type Reply,
@@ -356,12 +349,7 @@ export {
   formatVersionOf,
   SLOTS_FORMAT,
 } from './log/format.js';
-export {
-  decodeMovedKeys,
-  type MovedKey,
-  type MovedKeys,
-  MovedKeysWriter,
-} from './log/moved-keys.js';
+export { decodeMovedKeys, type MovedKey, MovedKeysWriter } from './log/moved-keys.js';
 export {
   ARRIVAL_COMMAND,
   COORDINATOR_KEY,
@@ -471,7 +459,6 @@ export {
   INCREMENT_FORMAT,
   isWrite,
   LOCKS_FORMAT,
-  type LockFlagged,
   lockFlag,
   lockQuotaErrors,
   missedRead,
@@ -500,9 +487,9 @@ export {
 } from './ops/ops.js';
 export {
   type DecodedOps,
-  type DecodeOpsOptions,
   decodeOps,
   decodeOpsForApply,
+  type DecodeOpsOptions,
   formatOfKeys,
   type RejectedOp,
 } from './ops/ops-decoder.js';
@@ -510,7 +497,6 @@ export { encodedOpBytes, OpsEncoder } from './ops/ops-encoder.js';
 export {
   type CountPage,
   encodeScanPage,
-  type RangeInput,
   type ScannedKey,
   type ScanPage,
   type ScanRange,
@@ -548,16 +534,13 @@ export {
   type WatchPart,
   type WatchQuery,
 } from './ops/watch.js';
-export { coarsenTags, isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
+export { isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
 export { CLIENT_FLAGS, hasClientFlags, OUTDATED_CLIENT } from './session/client-flags.js';
 export {
   decodeForwardRequest,
   decodeForwardResponse,
   encodeForwardRequest,
   encodeForwardResponse,
-  type ForwardedClose,
-  type ForwardedOpen,
-  type ForwardedRead,
   type ForwardedWrite,
   type ForwardRequest,
   type ForwardResponse,
@@ -584,12 +567,7 @@ export {
   sessionRequestPieces,
   sessionResponsePieces,
 } from './session/session-messages.js';
-export {
-  formatTraceparent,
-  parseTraceparent,
-  TRACEPARENT_BYTES,
-  type TraceContext,
-} from './session/traceparent.js';
+export { formatTraceparent, parseTraceparent, TRACEPARENT_BYTES } from './session/traceparent.js';
 export { endpointOf, formatAddress, splitAddress } from './text/address.js';
 export { didYouMean, misspelledOption } from './text/nearest.js';
 export { quantity } from './text/quantity.js';

@@ -22,7 +22,7 @@ export type { ClusterIdentity, ClusterPorts } from './node/cluster-ports.js';
 export type { HostCondition, ReplicaCondition } from './node/condition.js';
 export { ReplicaMap } from './node/replica-map.js';
 export { PAUSE_MS_MAX } from './pauses/paused-peers.js';
-export type { Pause, PauseRequest } from './pauses/pauses.js';
+export type { Pause } from './pauses/pauses.js';
 export { type PlacementStep, planPlacement } from './placement/placement-plan.js';
 export type { PlacementInput } from './placement/placement-view.js';
 export { hostsOf } from './placement/replica-hosts.js';
@@ -42,7 +42,6 @@ export type {
   Logger,
   MemberPart,
   MemberView,
-  MoveProgress,
   PauseMessage,
   PeerIdentity,
   PeerIntroduction,
@@ -103,5 +102,5 @@ export type { HostObserver, SnapshotKind } from './telemetry/observer.js';
 export { ProgressMeter } from './telemetry/progress.js';
 export type { HostTracer, WriteTrace } from './telemetry/tracer.js';
 export { SlotHistory } from './watch/slot-history.js';
-export { Watch, type WatchSink } from './watch/watch.js';
+export { Watch } from './watch/watch.js';
 export { DecodedEntries, type ReceivedEntry, takeDecoded } from './writes/received-entries.js';

@@ -1,4 +1,4 @@
-export { slotsFor, slotsPerNode } from './cluster/group-budget.js';
+export { slotsPerNode } from './cluster/group-budget.js';
 export {
   agreeOnKeyGroups,
   beginHistory,
@@ -31,7 +31,6 @@ export {
   GROUPS_MAX,
   LOCKS_MAX,
   NODES_MAX,
-  RESTORE_BUFFER_BYTES_MAX,
   RESTORE_PER_STEP_MAX,
   SESSIONS_EVICTED_PER_STEP_MAX,
   TTL_RESTARTS_PER_ENTRY_MAX,
@@ -49,7 +48,6 @@ export {
 } from './log/entry.js';
 export { partsOf } from './log/parts.js';
 export {
-  type DecodedOutcome,
   encodeOutcomes,
   type OpOutcome,
   OUTCOME_OVERHEAD_BYTES,

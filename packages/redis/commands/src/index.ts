@@ -7,20 +7,11 @@ export {
   isPrintedAsInteger,
 } from './collections/shared/double.js';
 export { takeableCount } from './collections/takeable.js';
-export {
-  type Blocking,
-  type CallOptions,
-  type Command,
-  type CommandContext,
-  type EventClass,
-  isWrite,
-  keysOf,
-} from './command.js';
+export { type Command, isWrite, keysOf } from './command.js';
 export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';
 export type {
   Backlog,
   Environment,
-  KeyObserver,
   MemoryLoans,
   Publication,
   ShardView,
@@ -36,7 +27,7 @@ export {
 } from './evaluate/evaluator.js';
 export type { LoadObserver } from './evaluate/invalidations.js';
 export { groupAdvice, REGROUPING } from './evaluate/key-scope.js';
-export { fansOut, firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
+export { firstKeyOf, listedKeys } from './evaluate/listed-keys.js';
 export { OpUnit } from './evaluate/op-unit.js';
 export { SkippedSlots } from './evaluate/skipped-slots.js';
 export { STALE_EFFECTS, StagedUnit, type Staging } from './evaluate/staged-unit.js';

@@ -34,7 +34,7 @@ export interface CommandLogPort {
  * Publishes messages and keyspace events. Only a group's leader publishes, and only committed
  * changes, so replaying the log after a restart sends nothing twice.
  */
-export interface PubSubPort {
+interface PubSubPort {
   /**
    * Whether keyspace notifications are enabled. Read once per tick, and whenever the replica starts
    * evaluating a set of commands.

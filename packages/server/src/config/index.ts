@@ -14,14 +14,7 @@ export type { ExitReason, Founder, NodeOptions, RunningNode } from './options.js
 export { effectiveJson, effectiveYaml } from './print.js';
 export { exampleYaml, referenceMarkdown } from './reference.js';
 export { configErrors, resolveOptions } from './resolve.js';
-export {
-  type OptionKey,
-  optionKeys,
-  optionNames,
-  optionSpecs,
-  sectionOf,
-  sectionTitles,
-} from './schema.js';
+export { optionKeys, optionNames, optionSpecs, sectionOf, sectionTitles } from './schema.js';
 export { groupsMax } from './sections/cluster.js';
 export { settingOption } from './setting-option.js';
 export type { Given, Source } from './source.js';

@@ -18,7 +18,7 @@ interface Part extends WaitPart {
   poll: object | undefined;
 }
 
-export interface PollPorts {
+interface PollPorts {
   newId(): Bytes;
   shardOf(key: Bytes): number;
   send(part: WaitPart, failures: number, done: (result: PollResult) => void): void;

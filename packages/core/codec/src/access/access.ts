@@ -64,7 +64,7 @@ export function isOpenPolicy(policy: AccessPolicy): boolean {
 }
 
 /** Whether the binding names this principal, exactly or through a trailing `*` wildcard. */
-export function bindingMatches(binding: AccessBinding, principal: string): boolean {
+function bindingMatches(binding: AccessBinding, principal: string): boolean {
   const pattern = binding.principal;
   if (!pattern.endsWith('*')) return pattern === principal;
   return principal.startsWith(pattern.slice(0, -1));

@@ -148,7 +148,7 @@ function oneLine(text: Bytes): Bytes {
 }
 
 /** A decoded reply, and the offset at which it ends. */
-export interface ParsedReply {
+interface ParsedReply {
   readonly reply: Reply;
   readonly end: number;
 }

@@ -56,17 +56,17 @@ export interface ForwardedWrite {
   /** The stored keys that reads on the forwarding node have found and it has not reported yet. */
   readonly recencyHints?: readonly Bytes[] | undefined;
 }
-export interface ForwardedRead {
+interface ForwardedRead {
   readonly kind: 'read';
   readonly batch: ReadBatch;
   readonly origin: Origin;
 }
-export interface ForwardedOpen {
+interface ForwardedOpen {
   readonly kind: 'open';
   readonly open: OpenSession;
   readonly origin: Origin;
 }
-export interface ForwardedClose {
+interface ForwardedClose {
   readonly kind: 'close';
   readonly close: CloseSession;
   readonly origin: Origin;

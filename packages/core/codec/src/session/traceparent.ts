@@ -4,7 +4,7 @@ import { CodecError } from '../errors.js';
 /** The length of every valid traceparent, which is ASCII. */
 export const TRACEPARENT_BYTES = 55;
 
-export interface TraceContext {
+interface TraceContext {
   readonly traceId: string;
   readonly spanId: string;
   readonly sampled: boolean;

@@ -33,7 +33,7 @@ import { BARRIER } from '../reads/reads.js';
 import { type Changes, GroupWatch, type GroupWatchPorts, type Next } from './group-watch.js';
 import type { Prerequisite, SlotHistory } from './slot-history.js';
 
-export interface WatchSink {
+interface WatchSink {
   /** Sends an encoded WatchResponse, and calls `taken` once the watcher has accepted it. */
   send(part: Uint8Array, taken: () => void): void;
   /** Ends the watch with an error. Nothing is sent afterwards. */
