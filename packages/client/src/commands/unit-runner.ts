@@ -3,8 +3,8 @@
 import {
   asWoken,
   type Bytes,
-  type CommandUnit,
   COORDINATOR_KEY,
+  type CommandUnit,
   decodeCommandResult,
   decodeReply,
   errorTextOf,

@@ -65,7 +65,7 @@ export function Nodes({ overview, act }: TableProps): VNode {
     measure('Data', (node) => sizeText(node.bytes)),
     measure('Process', (node) => sizeText(node.resident_bytes)),
     measure('Sync', ({ resources }) => known(resources?.sync_us, latency)),
-    measure('Disk free', ({ resources }) => known(resources?.disk_free_bytes, size)),
+    measure('Disk free', ({ resources }) => known(resources?.disk_free_bytes, sizeText)),
     ...(nodes.some(({ resources }) => resources?.certificate_expiry_ms) ? [certificate] : []),
     measure('Uptime', (node) => durationText(node.uptime_ms)),
     measure('Version', (node) => node.version),

@@ -110,7 +110,11 @@ function Clients({ clients }: { clients: readonly ClientUse[] }): VNode {
           { title: 'Protocol', cell: ({ protocol }) => <Badge>{protocol}</Badge> },
           { title: 'Connections', class: 'number', cell: (row) => count(row.connections) },
           { title: 'Ops/s', class: 'number', cell: (row) => rate(row) },
-          { title: 'In/s', class: 'number', cell: (row) => sizeText(row.received_bytes_per_second) },
+          {
+            title: 'In/s',
+            class: 'number',
+            cell: (row) => sizeText(row.received_bytes_per_second),
+          },
           { title: 'Out/s', class: 'number', cell: (row) => sizeText(row.sent_bytes_per_second) },
           { title: 'Idle', class: 'number', cell: (row) => durationText(1000 * row.idle_seconds) },
         ]}

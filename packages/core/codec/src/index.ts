@@ -242,10 +242,10 @@ export {
   mapReply,
   NULL_ARRAY,
   OK_REPLY,
-  parseReply,
   type Protocol,
-  type Reply,
+  parseReply,
   REPLY_DEPTH_MAX,
+  type Reply,
   setReply,
   statusReply,
   type TypedReply,
@@ -487,9 +487,9 @@ export {
 } from './ops/ops.js';
 export {
   type DecodedOps,
+  type DecodeOpsOptions,
   decodeOps,
   decodeOpsForApply,
-  type DecodeOpsOptions,
   formatOfKeys,
   type RejectedOp,
 } from './ops/ops-decoder.js';

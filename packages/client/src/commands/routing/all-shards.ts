@@ -9,9 +9,9 @@ import {
   listOf,
   nextCovered,
   type Reply,
-  scanShards,
   type ShardReply,
   SLOT_COUNT,
+  scanShards,
 } from '@cashe/codec';
 import { randomFraction } from '../../platform/unpatched.js';
 import { runFunctionCommand } from './functions.js';

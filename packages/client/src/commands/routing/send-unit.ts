@@ -1,14 +1,14 @@
 /** Sends one command or transaction until it has a reply. */
 import {
-  blankFor,
   type Bytes,
+  blankFor,
   type CommandRequest,
-  commandRequestBytes,
   type CommandUnit,
+  commandRequestBytes,
   decodeCommandResult,
   decodeReply,
-  encodeCommandRequest,
   ENTRY_BYTES_FLOOR,
+  encodeCommandRequest,
   errorTextOf,
   listOf,
   type Op,

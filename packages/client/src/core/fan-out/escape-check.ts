@@ -13,8 +13,8 @@
  */
 import {
   ARRIVAL_COMMAND,
-  binaryOfText,
   type Bytes,
+  binaryOfText,
   type CommandArgs,
   compareSpans,
   decodeCommandResult,

@@ -9,8 +9,8 @@ import { connect, isIP, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { partsOfError } from '@cashe/client/commands';
 import {
-  binaryOfText,
   type Bytes,
+  binaryOfText,
   encodeReply,
   errorTextOf,
   formatAddress,
