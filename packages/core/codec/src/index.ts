@@ -349,7 +349,12 @@ export {
   formatVersionOf,
   SLOTS_FORMAT,
 } from './log/format.js';
-export { decodeMovedKeys, type MovedKey, MovedKeysWriter } from './log/moved-keys.js';
+export {
+  decodeMovedKeys,
+  type MovedKey,
+  type MovedKeys,
+  MovedKeysWriter,
+} from './log/moved-keys.js';
 export {
   ARRIVAL_COMMAND,
   COORDINATOR_KEY,

@@ -16,9 +16,3 @@ export function firstKeyOf({ units }: CommandRequest): Bytes | undefined {
   }
   return undefined;
 }
-
-/** Whether the request is a single command that can run once per shard, such as MGET or DEL. */
-export function fansOut({ units }: CommandRequest): boolean {
-  if (units.length !== 1 || units[0]!.isTransaction) return false;
-  return commandNamed(units[0]!.commands[0]?.[0] ?? '')?.fansOut === true;
-}
