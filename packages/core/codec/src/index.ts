@@ -339,7 +339,7 @@ export {
   wholeEntryLimitsMax,
   windowBytesFor,
 } from './limits.js';
-export { FeatureFormat } from './log/feature-formats.js';
+export { FeatureFormat, UPGRADE_FIRST } from './log/feature-formats.js';
 export {
   BASE_FORMAT,
   FORMAT_VERSION,

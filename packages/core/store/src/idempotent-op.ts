@@ -1,4 +1,4 @@
-/** Runs a key-value op with an idempotency token at most once. */
+/** Runs a key-value op with an idempotency token at most once, and applies the `record` op. */
 import {
   BINDING_ELSEWHERE,
   type Bytes,
@@ -10,6 +10,7 @@ import {
   type DecodedOp,
   decodeIdempotencyToken,
   decodeTransaction,
+  encodeReply,
   exceptionFields,
   FeatureFormat,
   hashTag,
@@ -27,12 +28,13 @@ import type { Engine } from './engine/engine.js';
 import type { Item } from './engine/pages.js';
 import { NONE } from './engine/records.js';
 import { valueBytesOf } from './engine/transaction.js';
+import { exceptionOf } from './sessions/results.js';
 import { readException } from './snapshot/format.js';
 
 export class IdempotentOp {
   /**
    * Set if the op must not run: its first result, or an error. A successful one has the revision of
-   * the first run, and takes no new one.
+   * the first run, and takes no new one. Always set for a `record` op, which has nothing to run.
    */
   readonly response: OpException | undefined;
   readonly #engine: Engine;
@@ -41,13 +43,14 @@ export class IdempotentOp {
 
   /** `format` is that of the op's log entry. */
   constructor(engine: Engine, principal: string, op: DecodedOp, index: number, format: number) {
-    const anchor = hashTag(binaryOf(op.bytes, op.keyStart, op.keyEnd));
-    const token = { ...decodeIdempotencyToken(op.idempotency!)!, anchor };
-    const write = new IdempotentWrite(recordsOf(engine), principal, token);
+    const token = decodeIdempotencyToken(op.idempotency!)!;
+    const anchor = token.anchor || hashTag(binaryOf(op.bytes, op.keyStart, op.keyEnd));
+    const write = new IdempotentWrite(recordsOf(engine), principal, { ...token, anchor });
+    const isRecord = op.kind === 'record';
     this.#engine = engine;
     this.#write = write;
-    // A Session client can choose its tokens, and so name the record of a command.
-    if (write.isReused || write.result?.startsWith(OP_RESULT_MARK) === false) {
+    // A Session client can choose its tokens, and so name a record with the other kind of result.
+    if (write.isReused || write.result?.startsWith(OP_RESULT_MARK) === isRecord) {
       const message = idempotencyErrors.IDEMPOTENCY_KEY_REUSED;
       this.response = { index, code: Code.INVALID_ARGUMENT, message, revision: 0 };
     } else if (write.lacksBinding) {
@@ -57,12 +60,21 @@ export class IdempotentOp {
         message: BINDING_ELSEWHERE,
         revision: 0,
       };
+    } else if (write.result !== undefined && isRecord) {
+      const previous = { value: new Uint8Array(bytesOfBinary(write.result)), revision: 1 };
+      this.response = { ...exceptionOf(index, Code.CONDITION_FAILED, 1), previous };
     } else if (write.result !== undefined) {
       const reader = createReader(bytesOfBinary(write.result), OP_RESULT_MARK.length);
       this.response = { ...readException(reader), index };
+    } else if (isRecord && token.records === 'none') {
+      this.response = exceptionOf(index, Code.NOT_FOUND, 0);
     } else {
       const message = this.#admit(op, format >= FeatureFormat.recordPools);
       if (message) this.response = { index, code: Code.RESOURCE_EXHAUSTED, message, revision: 0 };
+      else if (isRecord) {
+        write.record(encodeReply(binaryOf(op.value), 3), this.#pool);
+        this.response = exceptionOf(index, Code.NOT_FOUND, 0);
+      }
     }
   }
 
@@ -71,14 +83,15 @@ export class IdempotentOp {
     const engine = this.#engine;
     const write = this.#write;
     const bytesLeft = (pool: RecordPool): number => engine.idempotency.bytesLeft(write.key, pool);
-    const previousBytes = op.returnPrevious ? valueBytesOf(engine, op) : 0;
+    const givenBytes = op.kind === 'record' ? op.valueEnd - op.valueStart : 0;
+    const previousBytes = op.returnPrevious ? valueBytesOf(engine, op) : givenBytes;
     if (previousBytes > resultBytesMax(hasPools))
       return idempotencyErrors.IDEMPOTENCY_RESULT_TOO_LARGE;
     if (write.bytesFor(previousBytes) <= bytesLeft(RecordPool.ALLOWANCE)) return undefined;
     if (!hasPools) return idempotencyErrors.IDEMPOTENCY_MEMORY_FULL;
     const resultBytes = op.kind === 'transaction' ? readBytesOf(engine, op) : previousBytes;
     const isDeleted = op.kind === 'delete' && op.ifRevision === 0;
-    const freedBytes = isDeleted ? valueBytesOf(engine, op) : op.valueStart - op.valueEnd;
+    const freedBytes = isDeleted ? valueBytesOf(engine, op) : givenBytes - op.value.length;
     this.#pool = overflowPool(
       { bytes: write.bytesFor(resultBytes), resultBytes, freedBytes, takesFromQueue: false },
       { bytesLeft, cacheBytes: engine.capacity.roomForRecords, reserveBytes: 0 },

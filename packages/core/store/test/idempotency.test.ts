@@ -1,11 +1,15 @@
 import {
+  binaryOf,
+  bindingAnchor,
   Code,
   encodeIdempotencyToken,
+  FeatureFormat,
   idempotencyErrors,
   type Op,
   opFor,
   RecordPool,
 } from '@cashe/codec';
+import fc from 'fast-check';
 import { checkInvariants } from '../src/invariants.js';
 import { batchOf, Driver, restore, scanAll, setOp } from './support/driver.js';
 import { commit, effectFor } from './support/effects.js';
@@ -14,10 +18,18 @@ import { Migration } from './support/migration.js';
 const TTL_MS = 1000;
 const add = opFor.increment('n', { by: 1 });
 
-function keyed(op: Op, key = 'first', request = op.key): Op {
+function keyed(op: Op, key = 'first', request = op.key, more = {}): Op {
   const [id, fingerprint] = [key.padEnd(12), request.padEnd(8).slice(0, 8)];
   const token = { id, fingerprint, step: 1, ttlMs: TTL_MS, records: 'all', anchor: '' } as const;
-  return { ...op, idempotency: encodeIdempotencyToken(token) };
+  return { ...op, idempotency: encodeIdempotencyToken({ ...token, ...more }) };
+}
+
+const NO_FINGERPRINT = '\0'.repeat(8);
+const unique = (op: Op, key = 'first'): Op => keyed(op, key, NO_FINGERPRINT, { isUnique: true });
+
+function record(result: string, more = {}, request = 'n'): Op {
+  const place = { step: 2, anchor: bindingAnchor('first'), ...more };
+  return keyed(opFor.record('route', Buffer.from(result), ''), 'first', request, place);
 }
 
 function writeAs(principal: string, driver: Driver, op: Op) {
@@ -95,4 +107,80 @@ it('keeps its limit when the shard lends its memory', () => {
   machine.restoreSlots({ ...machine.slots.state, grant });
   expect(machine.sessionBytesMax()).toBeLessThan(64 << 20);
   expect(bytesLeft()).toBe(before);
+});
+
+it('stores one record for a unique token, and also a binding for any other', () => {
+  const counts = [unique(add), keyed(add)].map((op) => {
+    const driver = new Driver();
+    driver.write([op]);
+    return driver.machine.engine.idempotency.count;
+  });
+  expect(counts).toEqual([1, 2]);
+});
+
+it('runs each write of a call once, whichever tokens its tries have', () => {
+  const forms = [{}, { mustBind: true }, { isUnique: true, fingerprint: NO_FINGERPRINT }];
+  const oneTry = fc.record({
+    form: fc.constantFrom(...forms),
+    steps: fc.subarray([1, 2, 3], { minLength: 1 }),
+    restarts: fc.boolean(),
+  });
+  // Without an allowance, the records also have the mark of a pool.
+  const sessionBytes = fc.constantFrom(64 << 20, 1000);
+  fc.assert(
+    fc.property(sessionBytes, fc.array(oneTry, { maxLength: 6 }), (sessionBytesMax, tries) => {
+      const driver = new Driver({ sessionBytesMax, valueBytesMax: 1024 });
+      const counts = new Map<number, number>();
+      for (const { form, steps, restarts } of tries) {
+        for (const step of steps) {
+          const formatVersion = form.isUnique ? FeatureFormat.leanRecords : 21;
+          const op = keyed(add, 'first', 'request', { ...form, step });
+          if (!counts.has(step)) counts.set(step, counts.size + 1);
+          const [result] = driver.write([op], { formatVersion }).exceptions;
+          expect(result).toMatchObject({ code: Code.OK, counted: { count: counts.get(step) } });
+        }
+        if (!restarts) continue;
+        const { machine } = driver;
+        machine.beginSnapshot();
+        driver.machine = restore(scanAll(machine), machine.appliedIndex);
+      }
+      expect(Number(driver.get('n') ?? 0)).toBe(counts.size);
+    }),
+  );
+});
+
+it('compares a fingerprint of zeros like any other, as older releases do', () => {
+  const driver = new Driver();
+  const [, second] = driver.write([keyed(add, 'first', NO_FINGERPRINT), keyed(add)]).exceptions;
+  expect(second.message).toBe(idempotencyErrors.IDEMPOTENCY_KEY_REUSED);
+});
+
+it('migrates the record of a unique token in the format that has such records', () => {
+  const migration = new Migration();
+  migration.source.write([unique(add)]);
+  migration.begin();
+  expect(migration.finish()).toBe(Code.OK);
+  expect(migration.formatMax).toBe(FeatureFormat.leanRecords);
+  expect(migration.target.write([keyed(add)]).exceptions[0].counted.count).toBe(1);
+});
+
+it('keeps the first result of a record op for its principal, and changes no key', () => {
+  const driver = new Driver();
+  const lookup = record('', { records: 'none' });
+  const { exceptions, firstRevision } = driver.write([lookup, record('a'), record('b'), lookup]);
+  const results = exceptions.map(({ previous }) => previous && binaryOf(previous.value));
+  expect(results).toEqual([undefined, undefined, '$1\r\na\r\n', '$1\r\na\r\n']);
+  expect([firstRevision, driver.machine.keyCount()]).toEqual([0, 0]);
+  expect(writeAs('bob', driver, lookup).code).toBe(Code.NOT_FOUND);
+  checkInvariants(driver.machine);
+});
+
+it.each([
+  ['is of another request', record('a', {}, 'other'), 'IDEMPOTENCY_KEY_REUSED'],
+  ["names a write's record", record('a', { step: 1, anchor: 'n' }), 'IDEMPOTENCY_KEY_REUSED'],
+  ['does not fit', record('x'.repeat(200_000)), 'IDEMPOTENCY_MEMORY_FULL'],
+])('rejects a record op that %s', (_, op, reason) => {
+  const driver = new Driver({ sessionBytesMax: 10_000, bytesMax: 100_000, valueBytesMax: 1024 });
+  const [, result] = driver.write([keyed(add), op], { formatVersion: 24 }).exceptions;
+  expect(result.message).toBe(idempotencyErrors[reason]);
 });

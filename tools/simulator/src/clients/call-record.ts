@@ -14,6 +14,7 @@ export type CallKind = Exclude<
   | 'transaction'
   | 'invalidateTag'
   | 'execute'
+  | 'record'
   | 'query'
 >;
 

@@ -503,6 +503,7 @@ export class ReferenceCache {
         return this.#increment(op);
       case 'transaction':
       case 'execute':
+      case 'record':
         throw new Error(`the reference cache cannot execute a ${op.kind} directly`);
       case 'get':
       case 'has':

@@ -4,6 +4,7 @@ import {
   encodedOpBytes,
   type Limits,
   OpsEncoder,
+  opRule,
   opWeight,
   quoted,
   SCANS_PER_BATCH_MAX,
@@ -251,7 +252,7 @@ export class Batcher {
     let message = '';
     if (
       value.length > limits.valueBytesMax &&
-      !call.isEvaluated &&
+      !opRule(call.op.kind).isRouted &&
       call.op.kind !== 'transaction'
     ) {
       message = `the value has ${value.length} bytes, more than ${limits.valueBytesMax}`;

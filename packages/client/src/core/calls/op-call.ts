@@ -173,7 +173,7 @@ export class OpCall implements Footprint {
     this.request = caller.request ?? op.request;
     this.index = index;
     this.position = position;
-    const { does, isForAll, isRange, isRemoval, isEvaluated } = opRule(op.kind);
+    const { does, isForAll, isRange, isRemoval, isEvaluated, isRouted } = opRule(op.kind);
     this.isEvaluated = isEvaluated === true;
     this.isCoordinated = isCoordinated(op);
     this.isWrite = does === 'write';
@@ -185,8 +185,8 @@ export class OpCall implements Footprint {
     this.holdsOthers = this.access !== 'read' && this.scope !== 'nothing' && !isPart;
     this.omittedBytes = omittedBytesOf(op.value, this.request);
     this.bytes = bytesMaxOf(op) + this.omittedBytes;
-    // The routing key of a command was chosen for its plain hash.
-    this.#keyGroups = this.isEvaluated ? noKeyGroups : keyGroups;
+    // A routing key was chosen for its plain hash.
+    this.#keyGroups = isRouted ? noKeyGroups : keyGroups;
   }
 
   /** Treats a call that is in no queue yet as if it had been submitted now. */

@@ -222,8 +222,8 @@ class ClientCore implements Core {
       this.#ledger.failed(call, failure);
       return call;
     }
-    // A command has been routed already, so its sender does the holding.
-    if (!call.isEvaluated && caller.place === undefined && this.keyGroups.mustHold)
+    // The sender of a routed op does the holding.
+    if (this.keyGroups.mustHold && caller.place === undefined && !opRule(op.kind).isRouted)
       this.#hold(call);
     else this.#route(call);
     return call;

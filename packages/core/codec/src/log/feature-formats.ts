@@ -105,4 +105,12 @@ export const FeatureFormat = {
   lateTags: 23,
   /** Invalidating a tag also invalidates the wildcard tags of its prefixes. */
   wildcardTags: 23,
+
+  // Release 0.14.0
+
+  /** The `record` op, and idempotency tokens and records of unique keys. */
+  leanRecords: 24,
 } as const;
+
+/** Ends the error of a leader that knows of a member without the format that a request needs. */
+export const UPGRADE_FIRST = 'upgrade it first';

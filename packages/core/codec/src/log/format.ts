@@ -28,6 +28,7 @@ import {
   movesLongKeys,
   movesPooledRecords,
   movesTags,
+  movesUniqueRecords,
 } from './moved-keys.js';
 
 /** The fields of a node record that affect replica placement. */
@@ -82,6 +83,9 @@ export function formatOfAccess({ tokens }: AccessPolicy): number {
  */
 export function formatVersionOf(control: ControlOp | undefined): number {
   if (control?.kind === 'setBudget' && control.isSoft) return FeatureFormat.softBudgets;
+  if (control?.kind === 'moveKeys' && movesUniqueRecords(control.keys)) {
+    return FeatureFormat.leanRecords;
+  }
   if (control?.kind === 'moveKeys' && movesTags(control.keys, needsRoomForStalePeriod)) {
     return FeatureFormat.lateTags;
   }

@@ -5,11 +5,13 @@
  */
 
 import { EXTENDED_KEY_MARK, isIdempotencyRecordAt } from '../cluster/slot.js';
+import { binaryOf } from '../commands/binary.js';
 import { hasCompactMark } from '../commands/compact-mark.js';
 import { valueTypes } from '../commands/key-view.js';
 import { isStoredKey } from '../commands/stored-key.js';
 import { CodecError, unknownField } from '../errors.js';
 import { SHORT_KEY_BYTES_MAX } from '../limits.js';
+import { isUniqueRecord } from '../ops/idempotency.js';
 import { poolOfRecordAt, RecordPool } from '../ops/idempotency-pools.js';
 import { tagsError } from '../ops/key.js';
 import type { KeySpan } from '../ops/key-span.js';
@@ -164,6 +166,14 @@ export function movesPooledRecords(bytes: Uint8Array): boolean {
     isIdempotencyRecordAt(bytes, keyStart) &&
     poolOfRecordAt(bytes, valueStart) !== RecordPool.ALLOWANCE;
   return decodeMovedKeys(bytes).keys.some(isPooled);
+}
+
+export function movesUniqueRecords(bytes: Uint8Array): boolean {
+  // The marks follow the fingerprint, so the result need not be copied.
+  const isUnique = ({ keyStart, valueStart, valueEnd }: MovedKey): boolean =>
+    isIdempotencyRecordAt(bytes, keyStart) &&
+    isUniqueRecord(binaryOf(bytes, valueStart, Math.min(valueEnd, valueStart + 16)));
+  return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(isUnique);
 }
 
 /** Whether the chunk has a hash in the plain layout whose first element is the empty HASH_CLOCK. */

@@ -4,12 +4,12 @@
  *
  * A record's stored key is 0xff, IDEMPOTENCY_DATABASE, a hash of the principal (8 bytes), the
  * token's id and step, and then its anchor. Its value is the fingerprint, the mark of its pool if
- * it has one, and the result.
+ * it has one, UNIQUE_MARK if its token was unique, and the result.
  */
 import { EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE, murmur3 } from '../cluster/slot.js';
 import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX_LIMIT } from '../limits.js';
-import { MUST_BIND, mustBind } from './idempotency-flags.js';
+import { hasTokenFlag, MUST_BIND, UNIQUE } from './idempotency-flags.js';
 import { FINGERPRINT_BYTES, RecordPool, resultOfRecord, withPool } from './idempotency-pools.js';
 
 export interface IdempotencyToken {
@@ -22,10 +22,12 @@ export interface IdempotencyToken {
   readonly ttlMs: number;
   /** Which replies of a command are recorded. */
   readonly records: (typeof recordings)[number];
-  /** A stored key, whose slot the record shares. Empty in a key-value op, which has its own. */
+  /** A stored key, whose slot the record shares. Empty in an op that writes a key of its own. */
   readonly anchor: Bytes;
   /** The write fails with BINDING_ELSEWHERE unless its shard also has the slot of step 0. */
   readonly mustBind?: boolean;
+  /** No other request has this id, so the write needs no binding and no real fingerprint. */
+  readonly isUnique?: boolean;
 }
 
 const recordings = ['all', 'notNull', 'none'] as const;
@@ -41,6 +43,11 @@ const TTL_MS_MAX = 86_400_000;
 
 /** A key-value op's result starts with the tag of field 1, and no reply of a command does. */
 export const OP_RESULT_MARK = '\x0a';
+/**
+ * Such a record matches any fingerprint, because a retry may come with an ordinary token. No pool's
+ * mark and no result starts with this byte, so a record of an older format never has it.
+ */
+const UNIQUE_MARK = '\x05';
 
 /** These messages are cached in sessions, so changing one would make replicas diverge. */
 export const idempotencyErrors = {
@@ -55,8 +62,8 @@ export const BINDING_ELSEWHERE = 'the idempotency key belongs to another shard';
 
 export function encodeIdempotencyToken(token: IdempotencyToken): Bytes {
   const { id, fingerprint, step, ttlMs, records, anchor } = token;
-  const flags = recordings.indexOf(records) | (token.mustBind ? MUST_BIND : 0);
-  const numbers = fixed(step, 2) + fixed(ttlMs, 4) + fixed(flags, 1);
+  const flags = (token.mustBind ? MUST_BIND : 0) | (token.isUnique ? UNIQUE : 0);
+  const numbers = fixed(step, 2) + fixed(ttlMs, 4) + fixed(recordings.indexOf(records) | flags, 1);
   return id + fingerprint + numbers + anchor;
 }
 
@@ -64,13 +71,14 @@ export function encodeIdempotencyToken(token: IdempotencyToken): Bytes {
 export function decodeIdempotencyToken(bytes: Bytes): IdempotencyToken | undefined {
   if (bytes.length < HEAD_BYTES || bytes.length > HEAD_BYTES + KEY_BYTES_MAX + 2) return undefined;
   const ttlMs = numberAt(bytes, 22, 26);
-  const records = recordings[bytes.charCodeAt(26) & ~MUST_BIND];
+  const records = recordings[bytes.charCodeAt(26) & ~(MUST_BIND | UNIQUE)];
   const anchor = bytes.slice(HEAD_BYTES);
   if (ttlMs === 0 || ttlMs > TTL_MS_MAX || records === undefined) return undefined;
   if (anchor === RECORD_MARK[0] || anchor.startsWith(RECORD_MARK)) return undefined;
   const step = numberAt(bytes, 20, 22);
   const [id, fingerprint] = [bytes.slice(0, 12), bytes.slice(12, 20)];
-  return { id, fingerprint, step, ttlMs, records, anchor, mustBind: mustBind(bytes) };
+  const [mustBind, isUnique] = [hasTokenFlag(bytes, MUST_BIND), hasTokenFlag(bytes, UNIQUE)];
+  return { id, fingerprint, step, ttlMs, records, anchor, mustBind, isUnique };
 }
 
 /** One of 32,768 anchors for records without a key. No text has its bytes, so it joins no group. */
@@ -87,6 +95,11 @@ export function bindingAnchor(id: Bytes): Bytes {
 /** The prefix that all records of one principal share. */
 export function idempotencyOwner(recordKey: Bytes): Bytes {
   return recordKey.slice(0, RECORD_MARK.length + 8);
+}
+
+/** Whether a token with `isUnique` has stored the record that has this value. */
+export function isUniqueRecord(value: Bytes): boolean {
+  return resultOfRecord(value).startsWith(UNIQUE_MARK);
 }
 
 /** The memory of a record whose key and value have this size. */
@@ -121,7 +134,7 @@ export class IdempotentWrite {
   readonly #binding: Bytes | undefined;
 
   constructor(records: IdempotencyRecords, principal: string, token: IdempotencyToken) {
-    const { anchor, fingerprint, id, step } = token;
+    const { anchor, fingerprint, id, isUnique = false, step } = token;
     const name = bytesOfBinary(binaryOfText(principal));
     const prefix = RECORD_MARK + fixed(murmur3(name, 1), 4) + fixed(murmur3(name, 2), 4) + id;
     const binding = prefix + fixed(0, 2) + bindingAnchor(id);
@@ -129,11 +142,12 @@ export class IdempotentWrite {
     this.#token = token;
     this.key = prefix + fixed(step, 2) + anchor;
     const value = records.get(this.key);
-    const binds = value === undefined && step > 0 && records.owns(binding);
+    const binds = value === undefined && step > 0 && !isUnique && records.owns(binding);
     const first = binds ? records.get(binding) : value;
-    this.isReused = first !== undefined && !first.startsWith(fingerprint);
+    const isChecked = first !== undefined && !isUnique && !isUniqueRecord(first);
+    this.isReused = isChecked && !first.startsWith(fingerprint);
     this.lacksBinding = token.mustBind === true && value === undefined && !binds;
-    this.result = value === undefined ? undefined : resultOfRecord(value);
+    this.result = value && resultOfRecord(value).slice(isUniqueRecord(value) ? 1 : 0);
     this.#binding = binds && first === undefined ? binding : undefined;
   }
 
@@ -145,11 +159,12 @@ export class IdempotentWrite {
   }
 
   record(result: Bytes, pool: RecordPool = RecordPool.ALLOWANCE): void {
-    const { fingerprint, ttlMs } = this.#token;
+    const { fingerprint, isUnique, ttlMs } = this.#token;
     if (this.#binding !== undefined) {
       this.#records.put(this.#binding, withPool(fingerprint, pool) + BOUND, ttlMs);
     }
-    this.#records.put(this.key, withPool(fingerprint, pool) + result, ttlMs);
+    const head = withPool(fingerprint, pool) + (isUnique ? UNIQUE_MARK : '');
+    this.#records.put(this.key, head + result, ttlMs);
   }
 }
 

@@ -29,6 +29,7 @@ import { readTransaction } from './transaction-reader.js';
 
 /** The protobuf tag byte that precedes each name in a key's list of invalidation tags. */
 const TAG_NAME = 0x0a;
+const MALFORMED_TOKEN = 'malformed idempotency token';
 
 /** The fields that an op kind accepts, as bit sets indexed by field number. */
 interface Layout {
@@ -105,14 +106,14 @@ export class OpParser implements Cursor {
   /** Returns the op, or undefined after setting `rejection`. Leaves `pos` unspecified. */
   parse(start: number, end: number): DecodedOp | undefined {
     if (start === end) return this.#reject('the op is empty');
-    // Field numbers up to 15 are all in use, so a newer op has a tag of two bytes.
-    if (this.bytes[start]! >= 0x80 && this.bytes[start + 1] !== 0) {
-      this.#failUnknown('this op');
-      return undefined;
-    }
     const tagged = layouts[this.bytes[start]!];
     const layout = this.isReading && tagged?.kind === 'execute' ? queryLayout : tagged;
     this.pos = start + 1;
+    // From field 16 on, a tag has a second byte.
+    if (this.bytes[start]! >= 0x80 && (this.bytes[this.pos++] !== 1 || layout === undefined)) {
+      this.#failUnknown('this op');
+      return undefined;
+    }
     const length = readLength(this, end);
     if (length < 0) return this.#reject('the op is truncated');
     if (this.pos + length !== end) return this.#reject('the op has more than one field');
@@ -141,6 +142,7 @@ export class OpParser implements Cursor {
     const conflict = conflictIn(op);
     if (conflict !== undefined) return this.#fail(conflict);
     if (op.kind === 'transaction' && !this.#readSteps(op)) return false;
+    if (op.kind === 'record' && op.idempotency === undefined) return this.#fail(MALFORMED_TOKEN);
     if (((fields ^ left) & newer) !== 0) this.format = Math.max(this.format, formatOf(op));
     return true;
   }
@@ -193,9 +195,9 @@ export class OpParser implements Cursor {
     const length = readLength(this, end);
     const bytesMax = this.#valueBytesMax;
     if (length < 0) return this.#fail('the value is truncated');
-    // The value of an `execute` or `query` op is a whole request, which may itself contain a value
-    // of the maximum size. Only the op size limit applies to it.
-    if (length > bytesMax && !opRule(op.kind).isEvaluated) {
+    // The value of a routed op is a whole request or result, which may itself contain a key or
+    // value of the maximum size. Only the op size limit applies to it.
+    if (length > bytesMax && !opRule(op.kind).isRouted) {
       return this.#failTooLarge('value', length, `${bytesMax} (cache.max_value_bytes)`);
     }
     op.valueStart = this.pos;
@@ -206,11 +208,16 @@ export class OpParser implements Cursor {
 
   #readToken(op: DecodedOp, end: number): boolean {
     const length = readLength(this, end);
-    if (length < 0 || this.#isInside) return this.#fail('malformed idempotency token');
+    if (length < 0 || this.#isInside) return this.#fail(MALFORMED_TOKEN);
     op.idempotency = binaryOf(this.bytes, this.pos, this.pos + length);
     this.pos += length;
-    const isValid = decodeIdempotencyToken(op.idempotency)?.anchor === '';
-    return isValid || this.#fail('malformed idempotency token');
+    const anchor = decodeIdempotencyToken(op.idempotency)?.anchor;
+    if (op.kind !== 'record') return anchor === '' || this.#fail(MALFORMED_TOKEN);
+    // A shard places the op by its anchor. The routing key has served only the sender.
+    if (!anchor || op.keyEnd === 0) return this.#fail(MALFORMED_TOKEN);
+    op.keyStart = this.pos - anchor.length;
+    op.keyEnd = this.pos;
+    return true;
   }
 
   #readCaching(op: DecodedOp, field: 'loadToken' | 'cacheRead', end: number): boolean {

@@ -91,8 +91,9 @@ function tagsBytes(tags: readonly string[]): number {
 
 /** Returns the op's encoded size in a batch, including its length prefix. */
 export function encodedOpBytes(op: Op): number {
-  const request = requestBytes(op, opRule(op.kind).takes, utf8Bytes(op.key));
-  const size = 1 + varintBytes(request) + request;
+  const { tag, takes } = opRule(op.kind);
+  const request = requestBytes(op, takes, utf8Bytes(op.key));
+  const size = varintBytes(tag) + varintBytes(request) + request;
   return varintBytes(size) + size;
 }
 
@@ -143,7 +144,7 @@ export class OpsEncoder {
     const rule = opRule(op.kind);
     const takes = hasOptions(op) ? rule.takes : rule.takes[0] === 'value' ? onlyValue : none;
     const request = requestBytes(op, takes, keyBytes);
-    const size = 1 + varintBytes(request) + request;
+    const size = varintBytes(rule.tag) + varintBytes(request) + request;
     const end = this.#pos + varintBytes(size) + size;
     if (end + this.#largeBytes > this.#bytesMax - TAG_BYTES) return false;
     const isLarge = op.value.length >= LARGE_VALUE_BYTES_MIN && takes[0] === 'value';
@@ -151,7 +152,7 @@ export class OpsEncoder {
     if (needed > this.#bytes.length) this.#grow(needed);
     const bytes = this.#bytes;
     let pos = writeVarint(size, bytes, this.#pos);
-    bytes[pos++] = rule.tag;
+    pos = writeVarint(rule.tag, bytes, pos);
     pos = writeVarint(request, bytes, pos);
     if (keyBytes > 0) {
       bytes[pos++] = KEY_TAG;

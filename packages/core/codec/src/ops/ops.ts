@@ -9,7 +9,7 @@ import type { Bytes } from '../commands/binary.js';
 import type { CommandRequest, QueryResult } from '../commands/request.js';
 import { FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
-import { mustBind } from './idempotency-flags.js';
+import { hasTokenFlag, MUST_BIND, UNIQUE } from './idempotency-flags.js';
 import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
 import { exceedsOldTagLimits, needsRoomForStalePeriod } from './key.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
@@ -18,7 +18,7 @@ import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 /** Writes are logged and applied once by every replica. They need the write permission. */
 export type WriteKind =
   | ('set' | 'delete' | 'touch' | 'getAndTouch' | 'increment')
-  | ('transaction' | 'invalidateTag' | 'execute');
+  | ('transaction' | 'invalidateTag' | 'execute' | 'record');
 /** Reads are served from the current state and never logged. They need the read permission. */
 export type ReadKind = 'get' | 'has' | 'ttl' | 'scan' | 'count' | 'clear' | 'changes' | 'query';
 export type OpKind = WriteKind | ReadKind;
@@ -125,7 +125,7 @@ export const opFields: { readonly [Field in OpField]: FieldRule } = {
 };
 
 export interface OpRule {
-  /** Protobuf tag byte in `cashe.v1.Op`. */
+  /** Protobuf tag in `cashe.v1.Op`, below 256. It equals the first byte of its varint. */
   readonly tag: number;
   readonly does: OpsKind;
   /** The fields that the op accepts in addition to its key, in field number order. */
@@ -151,9 +151,11 @@ export interface OpRule {
   readonly isRemoval?: true;
   /** The read refreshes the key's LRU position and counts as a cache hit or miss. */
   readonly isUse?: true;
+  /** The op's key only routes it, by its plain hash, and its value is no value of that key. */
+  readonly isRouted?: true;
   /**
-   * The op's value is an encoded `CommandRequest`, which the leader evaluates. Its key only routes
-   * it: slots and permissions are checked for the keys that the commands use.
+   * The op's value is an encoded `CommandRequest`, which the leader evaluates. Slots and
+   * permissions are checked for the keys that the commands use.
    */
   readonly isEvaluated?: true;
 }
@@ -219,7 +221,17 @@ const opRules: {
     does: 'write',
     format: COMMANDS_FORMAT,
     takes: ['value'],
+    isRouted: true,
     isEvaluated: true,
+  },
+  // Stores its value as the result in its token's record. If that record exists, the op instead
+  // returns it as the previous value of a failed condition. The result is encoded as a reply.
+  record: {
+    tag: 0x82,
+    does: 'write',
+    format: FeatureFormat.leanRecords,
+    takes: ['value', 'idempotency'],
+    isRouted: true,
   },
   get: { tag: 0x1a, does: 'read', takes: ['cacheRead'], isUse: true, isStep: true },
   has: { tag: 0x22, does: 'read', takes: ['cacheRead'] },
@@ -232,7 +244,7 @@ const opRules: {
   // The op's value is an encoded `ChangesQuery`.
   changes: { tag: 0x72, does: 'read', takes: ['value'], isRange: true },
   // `query` has the same tag as `execute`. The tag means `query` in a read batch.
-  query: { tag: 0x7a, does: 'read', takes: ['value'], isEvaluated: true },
+  query: { tag: 0x7a, does: 'read', takes: ['value'], isRouted: true, isEvaluated: true },
 };
 
 export const opKinds: readonly OpKind[] = Object.keys(opRules) as OpKind[];
@@ -252,11 +264,13 @@ export function isWrite(kind: OpKind): kind is WriteKind {
  * transaction are not included.
  */
 export function formatOf(op: Op): number {
+  if (op.kind === 'record' || hasTokenFlag(op.idempotency, UNIQUE)) {
+    return FeatureFormat.leanRecords;
+  }
   if (needsRoomForStalePeriod(op.tags)) return FeatureFormat.lateTags;
   if (op.loadToken !== undefined) return FeatureFormat.loadTokens;
-  if (op.idempotency !== undefined) {
-    return mustBind(op.idempotency) ? FeatureFormat.requiredBindings : FeatureFormat.idempotency;
-  }
+  if (hasTokenFlag(op.idempotency, MUST_BIND)) return FeatureFormat.requiredBindings;
+  if (op.idempotency !== undefined) return FeatureFormat.idempotency;
   if (exceedsOldTagLimits(op.tags)) return FeatureFormat.manyTags;
   if (op.kind === 'increment' && isWideStep(op.value)) return WIDE_COUNTS_FORMAT;
   const { takes, format = 1 } = opRules[op.kind] as OpRule;
@@ -409,6 +423,8 @@ interface OpMakers extends Readonly<Record<OpKind, (key: string, ...rest: never[
   execute(key: string, request: Uint8Array): Op;
   /** Like `execute`, for commands that only read. */
   query(key: string, request: Uint8Array): Op;
+  /** `key` is a routing key in the slot of the encoded token's anchor. */
+  record(key: string, result: Uint8Array, idempotency: Bytes): Op;
 }
 
 /** Op constructors. All ops share one object shape, which keeps the encoder and `apply` fast. */
@@ -431,6 +447,7 @@ export const opFor: OpMakers = {
   changes: (prefix, query) => opOf('changes', prefix, encodeChangesQuery(query)),
   execute: (key, request) => opOf('execute', key, request),
   query: (key, request) => opOf('query', key, request),
+  record: (key, result, idempotency) => ({ ...opOf('record', key, result), idempotency }),
 };
 
 export interface ReadResult {

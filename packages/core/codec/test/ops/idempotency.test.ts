@@ -20,7 +20,7 @@ const textOf = (characters: string, length: object) =>
 
 it('decodes arbitrary bytes to nothing, or to a token that encodes to them', () => {
   fc.assert(
-    fc.property(textOf('\0\0\0\x01\x02\x10\xff', { minLength: 25, maxLength: 31 }), (bytes) => {
+    fc.property(textOf('\0\0\0\x01\x02\x08\x10\xff', { minLength: 25, maxLength: 31 }), (bytes) => {
       const decoded = decodeIdempotencyToken(bytes);
       return decoded === undefined || encodeIdempotencyToken(decoded) === bytes;
     }),

@@ -29,6 +29,12 @@ const goodSet = bytesField(1, [...key, ...value]);
 const goodDelete = bytesField(2, key);
 const touch = (...fields: readonly (readonly number[])[]): number[] => bytesField(5, fields.flat());
 const set = (...fields: readonly (readonly number[])[]): number[] => bytesField(1, fields.flat());
+const record = (...fields: readonly (readonly number[])[]): number[] =>
+  bytesField(16, fields.flat());
+/** An idempotency token with a TTL of 1 ms. */
+const token = (anchor: string, flags = 0): number[] =>
+  bytesField(13, [...new Array(25).fill(0), 1, flags, ...Buffer.from(anchor)]);
+const MALFORMED_TOKEN = 'INVALID_ARGUMENT: malformed idempotency token';
 
 function decode(bytes: Uint8Array, kind: OpsKind): string {
   const decoded = decodeOps(bytes, { kind, limits });
@@ -40,7 +46,7 @@ function decode(bytes: Uint8Array, kind: OpsKind): string {
 
 const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
   ['an empty op', [], 'INVALID_ARGUMENT: the op is empty'],
-  ['an unknown kind', bytesField(16, key), 'INVALID_ARGUMENT: this node does not know this op: it'],
+  ['an unknown kind', bytesField(17, key), 'INVALID_ARGUMENT: this node does not know this op: it'],
   [
     'an op that is a number',
     numberField(1, 0),
@@ -51,7 +57,14 @@ const rejectedOps: readonly (readonly [string, readonly number[], string])[] = [
   ['trailing bytes', [...goodSet, 0], 'INVALID_ARGUMENT: the op has more than one field'],
   ['a length beyond the op', [0x0a, 9, ...key], 'INVALID_ARGUMENT: the op is truncated'],
   ['a tag alone', [0x0a], 'INVALID_ARGUMENT: the op is truncated'],
-  ['a padded tag', [0x8a, 0, ...key], 'INVALID_ARGUMENT: the op'],
+  ['a padded tag', [0x8a, 0, ...key], 'INVALID_ARGUMENT: this node does not know this op'],
+  ['a tag that begins like that of a record', bytesField(32, key), 'INVALID_ARGUMENT: this node'],
+  ['half of a tag', [0x82], 'INVALID_ARGUMENT: '],
+  ['a record without a token', record(key, value), MALFORMED_TOKEN],
+  ['a record without an anchor', record(key, token('')), MALFORMED_TOKEN],
+  ['a record whose key follows its token', record(token('a'), key), MALFORMED_TOKEN],
+  ['a set with an anchor', set(key, token('a')), MALFORMED_TOKEN],
+  ['a token with an unknown flag', set(key, token('', 16)), MALFORMED_TOKEN],
   ['a set without fields', set(), 'INVALID_ARGUMENT: the key is empty'],
   ['a set without a key', set(value), 'INVALID_ARGUMENT: the key is empty'],
   ['an empty key', set(textField(1, ''), value), 'INVALID_ARGUMENT: the key is empty'],
@@ -212,6 +225,11 @@ describe('the log format that a batch needs', () => {
     expect(formatWith(set(key, noTtl), touch(key, numberField(3, 5)), goodSet)).toBe(5);
   });
 
+  it('is 24 for a record op and a unique token', () => {
+    const ops = [record(key, token('a')), set(key, token('', 8)), set(key, token(''))];
+    expect(ops.map((op) => formatWith(op) === 24)).toEqual([true, true, false]);
+  });
+
   it('is not raised by rejected ops or unset fields', () => {
     expect(formatWith(goodSet, set(noTtl))).toBe(1);
     expect(formatWith(goodSet, touch(key))).toBe(1);
@@ -219,7 +237,7 @@ describe('the log format that a batch needs', () => {
   });
 
   it('is unknown for newer ops, whose error names the older node', () => {
-    const bytes = writeBatchOf(bytesField(16, key));
+    const bytes = writeBatchOf(bytesField(17, key));
     const decoded = decodeOps(bytes, { kind: 'write', limits, nodeId: 'n2' });
     expect(decoded).toMatchObject({
       rejections: [{ message: 'node n2 does not know this op: it may run an older release' }],

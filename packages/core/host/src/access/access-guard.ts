@@ -286,7 +286,7 @@ export class AccessGuard {
   ): void {
     const [denied, allowed] = [emptyTally(), emptyTally()];
     for (const [index, op] of before.entries()) {
-      if (op === undefined || (opRule(op.kind).isEvaluated && after[index] !== undefined)) continue;
+      if (op === undefined || (opRule(op.kind).isRouted && after[index] !== undefined)) continue;
       const tally = after[index] === undefined ? denied : allowed;
       if (tally.ops === 0) tally.target = firstKeyOf(op);
       tally.ops += 1;
@@ -360,12 +360,12 @@ function missingFor(
 ): string | undefined {
   if (op.kind === 'transaction') return missingInside(op, permissions);
   const { key, returnPrevious } = op;
-  const { isCount, isEvaluated, isRange, isRemoval } = opRule(op.kind);
+  const { isCount, isRange, isRemoval, isRouted } = opRule(op.kind);
   // The key of a near cache's sync only routes it, and its result is filtered.
-  if (isEvaluated || isNearSync(op)) {
+  if (isRouted || isNearSync(op)) {
     // The evaluator checks the keys of each Redis command. DBSIZE and scripts may name no key, so a
     // read-only command also needs permission on some prefix. A write needs no such check, because
-    // opening its session already required it.
+    // opening its session already required it. A `record` op reaches only its principal's records.
     const mayUseKeys = permissions.allowsSome('read') || permissions.allowsSome('write');
     return permission === 'write' || mayUseKeys ? undefined : 'read or write on some prefix';
   }

@@ -226,10 +226,10 @@ const leftBehind: Origin = originAt(ANONYMOUS, UNKNOWN);
  * rejected op, because it fails if the value is not a number.
  */
 function exceptionBytesMax({ kind, ifAbsent, ifPresent, ifRevision, returnPrevious }: Op): number {
-  const { isCount, isEvaluated, needsKey } = opRule(kind);
-  // The size of a Redis command's reply is not known yet. The leader checks it against the session
-  // table's free space when it evaluates the command.
-  if (isEvaluated) return REJECTED_OP_BYTES;
+  const { isCount, isRouted, needsKey } = opRule(kind);
+  // The size of a command's reply or of a record is not known yet. It is checked against the
+  // session table's free space when the op runs.
+  if (isRouted) return REJECTED_OP_BYTES;
   if (returnPrevious) return PREVIOUS_BYTES;
   if (isCount) return REJECTED_OP_BYTES;
   return needsKey || ifAbsent || ifPresent || ifRevision > 0 ? EXCEPTION_BYTES : 0;

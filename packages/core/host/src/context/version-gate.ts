@@ -15,6 +15,7 @@ import {
   formatOfKeys,
   isWildcardTag,
   TAGS_FORMAT,
+  UPGRADE_FIRST,
 } from '@cashe/codec';
 import type { NodeRecord, StateMachine } from '@cashe/store';
 
@@ -24,7 +25,7 @@ type Shard = Pick<StateMachine, 'roundFormat'>;
 type Ops = Omit<Extract<DecodedOps, { kind: 'ops' }>, 'kind'>;
 
 export function upgradeFirst({ nodeId }: NodeRecord): string {
-  return `node ${nodeId} runs a release that does not know this: upgrade it first`;
+  return `node ${nodeId} runs a release that does not know this: ${UPGRADE_FIRST}`;
 }
 
 /**
@@ -52,13 +53,15 @@ export function knownToAll<Batch extends Ops>(
   }
   const rejections = [...batch.rejections];
   const ops = batch.ops.map((op, index) => {
-    const older = op && olderThan(nodes, neededBy(op));
+    const older = op && outdatedForShard(nodes, neededBy(op), shard);
     if (older === undefined) return op;
     rejections.push({ index, code: Code.INVALID_ARGUMENT, message: upgradeFirst(older) });
     return undefined;
   });
-  const format = Math.max(1, ...ops.map((op) => (op === undefined ? 1 : neededBy(op))));
-  return { ...batch, ops, rejections: rejections.toSorted((a, b) => a.index - b.index), format };
+  rejections.sort((a, b) => a.index - b.index);
+  // The other ops must be applied as they would be without the rejected ones.
+  const format = Math.max(BASE_FORMAT, ...ops.map((op) => (op === undefined ? 1 : neededBy(op))));
+  return withWildcards({ ...batch, ops, rejections, format }, nodes, shard);
 }
 
 /** The format of its entry tells `apply` whether a batch's records may exceed their allowance. */

@@ -127,7 +127,7 @@ export class WriteMemory {
     const largest = new Map<string, Usage>();
     let fair = 0;
     for (const op of batches.flatMap(({ ops }) => ops)) {
-      if (op === undefined || op.kind === 'delete') continue;
+      if (op === undefined || op.kind === 'delete' || op.kind === 'record') continue;
       const [key, added] = [binaryOf(op.bytes, op.keyStart, op.keyEnd), this.#addedBy(op)];
       if (added.bytes > (largest.get(key)?.bytes ?? 0)) largest.set(key, added);
       if (store.slotsPinned(added) > this.wait.reach.evictable) continue;

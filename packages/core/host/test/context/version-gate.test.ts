@@ -41,7 +41,7 @@ it('rejects only the op that some member could not apply', () => {
   expect(knownToAll(batch, members(22, 21, 22))).toEqual({
     ops: [undefined, known, undefined],
     rejections: [rejected, { index: 2, code: Code.INVALID_ARGUMENT, message }],
-    format: 1,
+    format: BASE_FORMAT,
     weight: 3,
   });
   expect(knownToAll(batch, members(22, 22, 22))).toBe(batch);
@@ -62,6 +62,14 @@ it('logs an invalidation in the format of wildcard tags once all members have it
   const batch = { ops, rejections: [], format: TAGS_FORMAT, weight: 1 };
   expect(knownToAll(batch, members(23, 22))).toBe(batch);
   expect(knownToAll(batch, members(23, 23)).format).toBe(23);
+});
+
+it('keeps the wildcards of an invalidation whose batch has an op that is too new', () => {
+  const ops = [opFor.invalidateTag('a:b'), opFor.record('a', value, 'token')].map(DecodedOp.of);
+  const batch = { ops, rejections: [], format: 24, weight: 2 };
+  const gated = { ops: [ops[0], undefined], format: 23 };
+  expect(knownToAll(batch, members(24, 23))).toMatchObject(gated);
+  expect(knownToAll(batch, members(24, 22), { roundFormat: 23 })).toMatchObject(gated);
 });
 
 it('gives an entry the lowest format version that supports its ops', () => {

@@ -227,8 +227,8 @@ function emptyPage({ start }: Pick<KeyRange, 'start'>): ScanPage & CountPage {
   return { keys: [], count: 0, cursor: start.length > 0 ? start : Uint8Array.of(0) };
 }
 
-/** Unreachable: the decoder allows no read in a write batch and no nested transaction. */
-function rejectRead(kind: ReadKind | 'transaction' | 'execute'): never {
+/** Unreachable: the decoder allows no read in a write batch, and the caller handles the others. */
+function rejectRead(kind: ReadKind | 'transaction' | 'execute' | 'record'): never {
   throw new StateMachineError(`expected a write op such as set or delete, but got ${kind}`);
 }
 

@@ -3,6 +3,8 @@ import { ModelServer } from '../support/model-server.js';
 
 const token = { id: 'twelve bytes', fingerprint: 'request1', step: 1, ttlMs: 9, records: 'all' };
 const add = { ...unitOf(['incr', 'n']), idempotency: { ...token, anchor: 'n' } };
+const uniqueToken = { ...add.idempotency, fingerprint: 'anything', isUnique: true };
+const unique = { ...add, idempotency: uniqueToken };
 
 it('hides a record from the flushes, counts and scans of its round', () => {
   const server = new ModelServer();
@@ -27,4 +29,16 @@ it('records a command that frees memory in a full cache', () => {
   server.view = { bytesLeft: 0, entriesLeft: 0 };
   const pop = { ...add, commands: [['lpop', 'n']] };
   expect(server.send([pop, pop]).replies).toEqual(['$1\r\na\r\n', '$1\r\na\r\n']);
+});
+
+it('runs once if a retry has the other form of token', () => {
+  expect(new ModelServer().send([unique, add]).replies).toEqual([':1\r\n', ':1\r\n']);
+  expect(new ModelServer().send([add, unique]).replies).toEqual([':1\r\n', ':1\r\n']);
+});
+
+it('rejects a unique token while a member lacks its format', () => {
+  const server = new ModelServer();
+  server.environment = { outdatedMember: (format) => (format > 23 ? 'old' : undefined) };
+  const { changes, replies } = server.send([unique]);
+  expect([changes, replies]).toEqual([[], [expect.stringMatching(/upgrade it first\r\n$/)]]);
 });

@@ -68,7 +68,7 @@ it('under load, rejects only the new op until every member supports it', async (
       });
     }
   }
-  expect(newest()).toBe(1);
+  expect(newest()).toBe(BASE_FORMAT);
 
   await announce(first, leader, older, FORMAT_VERSION);
   for (const response of await load()) {

@@ -153,8 +153,8 @@ function outcomeOf(settled: readonly SettledOp[]): OutcomeText {
 
 /** The ops that a batch accepts. Ops with structured arguments or results have their own routes. */
 const batchKinds = opKinds.filter((kind) => {
-  const { isCount, isEvaluated, isForAll, isRange } = opRule(kind);
-  return !isRange && !isCount && !isEvaluated && !isForAll && kind !== 'transaction';
+  const { isCount, isForAll, isRange, isRouted } = opRule(kind);
+  return !isRange && !isCount && !isRouted && !isForAll && kind !== 'transaction';
 });
 
 /** Lists the matching op kinds for a description, such as "set and delete". */

@@ -22,7 +22,9 @@ import {
   type CommandArgs,
   type CommandUnit,
   databaseOfStored,
+  decodeReply,
   encodeIdempotencyToken,
+  errorReply,
   errorTextOf,
   FeatureFormat,
   hashTag,
@@ -32,9 +34,11 @@ import {
   KEY_BYTES_MAX,
   keyOfStored,
   type Op,
+  opFor,
   opRule,
   type Reply,
   storedKeyOf,
+  UPGRADE_FIRST,
   unitOf,
 } from '@cashe/codec';
 import type { DataCalls } from '@cashe/host';
@@ -45,7 +49,7 @@ import { fieldsOf, fingerprintOf, idsOf } from './idempotency-keys.js';
 export interface IdempotencyHeaders {
   /** An array if the header was sent several times. */
   readonly idempotencyKey?: unknown;
-  /** The client never reuses a key, so no other shard needs to check for that. */
+  /** The client never reuses a key, so no shard needs to check for that. */
   readonly isKeyUnique?: boolean | undefined;
   /** Whatever else distinguishes two requests that begin with the same write. */
   readonly preconditions?: string | undefined;
@@ -61,6 +65,7 @@ interface CallNode {
 type Placement = Pick<IdempotencyToken, 'anchor' | 'mustBind' | 'records' | 'step'> & {
   readonly id?: Bytes;
 };
+type RequestParts = () => readonly (Bytes | Uint8Array)[];
 type RunOps = (ops: readonly Op[]) => Promise<readonly SettledOp[]>;
 
 /** A command or transaction of the call. */
@@ -75,9 +80,11 @@ export interface IdempotentUnit {
 
 /** The step of the records that link a call's further keys to its first. */
 const LINK_STEP = 0xffff;
+/** Stands in a unique token, whose fingerprint no shard compares. */
+const NO_FINGERPRINT = '\0'.repeat(8);
 /**
- * Commands that do nothing, and only carry a token whose anchor no key-value op can name. Their
- * replies, which no pop has, stand for no record and a timeout.
+ * Commands that do nothing, and only carry the token of a blocking command. Their replies, which no
+ * pop has, stand for no record and a timeout.
  */
 const [PROBE, NO_RECORD] = [['ping'], 'PONG'];
 const [TIME_OUT, TIMED_OUT] = [['unwatch'], 'OK'];
@@ -98,7 +105,10 @@ export class IdempotentCall {
   /** The ids of the call's further keys, until they are linked. */
   #unlinked: Bytes[] = [];
   /** Set by the first write. */
-  #request: Pick<IdempotencyToken, 'fingerprint' | 'id' | 'ttlMs'> | undefined;
+  #request: { id: Bytes; readonly ttlMs: number; readonly parts: RequestParts } | undefined;
+  #fingerprint: Bytes | undefined;
+  /** Whether the call sends `record` ops, and unique tokens if its key is unique. */
+  #isLean = false;
   #steps = 0;
   #isBound: boolean;
 
@@ -122,15 +132,15 @@ export class IdempotentCall {
   async runOps(ops: readonly Op[], run: RunOps): Promise<readonly SettledOp[]> {
     const writes = ops.filter(({ kind }) => isWrite(kind) || opRule(kind).isRemoval);
     if (writes.length === 0) return run(ops);
-    this.#identify(ops.flatMap((op) => [fieldsOf(op), op.value]));
+    this.#identify(() => ops.flatMap((op) => [fieldsOf(op), op.value]));
     const runOne = async (op: Op): Promise<SettledOp> => (await run([op]))[0]!;
-    const shards = this.#node.shards.of({ database: 0, protocol: 3, run: runOne });
+    const target = { database: 0, protocol: 3, run: runOne } as const;
     const { isForAll, isRemoval } = opRule(ops[0]!.kind);
     if (this.#unlinked.length > 0)
-      await this.#link(storedKeyOf(0, hashTag(binaryOfText(writes[0]!.key))), shards);
-    if (isForAll || isRemoval) return [await this.#runOnAllShards(ops[0]!, runOne, shards)];
-    if (!writes.every(({ key }) => this.#bindsItself(binaryOfText(key)))) await this.#bind(shards);
-    const settled = await this.#runBound(ops, run, shards);
+      await this.#link(storedKeyOf(0, hashTag(binaryOfText(writes[0]!.key))), target);
+    if (isForAll || isRemoval) return [await this.#runOnAllShards(ops[0]!, target)];
+    if (!writes.every(({ key }) => this.#bindsItself(binaryOfText(key)))) await this.#bind(target);
+    const settled = await this.#runBound(ops, run, target);
     // Clients retry failed calls, but not the failed entries of a successful one.
     for (const one of settled) {
       const failure = one.kind === 'failed' ? failureOf(one.error) : undefined;
@@ -143,8 +153,15 @@ export class IdempotentCall {
     return settled;
   }
 
-  /** A split may part an op from its key's binding while it waits. It then runs after `#bind`. */
-  async #runBound(ops: readonly Op[], run: RunOps, shards: Shards): Promise<readonly SettledOp[]> {
+  /**
+   * An op runs again with another token if a split has parted it from its key's binding while it
+   * waited, or if its leader accepts no unique token yet.
+   */
+  async #runBound(
+    ops: readonly Op[],
+    run: RunOps,
+    target: CommandTarget,
+  ): Promise<readonly SettledOp[]> {
     const steps = ops.map(({ kind }) => (isWrite(kind) ? ++this.#steps : 0));
     const withToken = (op: Op, at: number): Op => {
       if (!isWrite(op.kind)) return op;
@@ -152,16 +169,19 @@ export class IdempotentCall {
       return { ...op, idempotency: encodeIdempotencyToken(this.#token(place)) };
     };
     let mustBind = this.#mustBind;
+    const isUnique = this.#isUnique;
+    const needsOtherToken = (op: SettledOp): boolean =>
+      isUnique ? this.#fallsBack(errorOf(op)) : errorOf(op) === BINDING_ELSEWHERE;
     const settled = await run(ops.map(withToken));
-    const first = settled.findIndex(lacksBinding);
+    const first = settled.findIndex(needsOtherToken);
     if (first < 0) return settled;
     mustBind = false;
     try {
-      await this.#bind(shards);
+      await this.#bind(target);
       // Later reads must see the write. Later writes that have run return their recorded results.
       return [...settled.slice(0, first), ...(await run(ops.map(withToken).slice(first)))];
     } catch (error) {
-      const failure = settled.every(lacksBinding) ? undefined : failureOf(error);
+      const failure = settled.every(needsOtherToken) ? undefined : failureOf(error);
       throw failure ? inDoubt(failure, OTHERS_MAY_HAVE_RUN) : error;
     }
   }
@@ -170,17 +190,28 @@ export class IdempotentCall {
     return !this.#isBound && !this.#node.calls.outdatedMember(FeatureFormat.requiredBindings);
   }
 
+  get #isUnique(): boolean {
+    return this.#isLean && this.#received.isKeyUnique === true;
+  }
+
+  /** A leader may not know yet that all members have `leanRecords`. The call then goes without. */
+  #fallsBack(error: string | undefined): boolean {
+    if (!error?.endsWith(UPGRADE_FIRST)) return false;
+    this.#isLean = false;
+    return true;
+  }
+
   /** An invalidation or a clear has no single commit, so it is recorded once it has finished. */
-  async #runOnAllShards(op: Op, run: CommandTarget['run'], shards: Shards): Promise<SettledOp> {
+  async #runOnAllShards(op: Op, target: CommandTarget): Promise<SettledOp> {
     const place = { step: ++this.#steps, anchor: bindingAnchor(this.#request!.id) };
-    await this.#bind(shards);
-    let reply = checked(await this.#send(PROBE, { ...place, records: 'none' }, shards));
-    if (isStatus(reply, NO_RECORD)) {
-      const settled = await run(op);
+    await this.#bind(target);
+    let reply = checked(await this.#record('', { ...place, records: 'none' }, target));
+    if (reply === null) {
+      const settled = await target.run(op);
       if (settled.kind === 'failed') return settled;
-      const echo = ['echo', settled.kind === 'read' ? binaryOf(settled.result.value) : ''];
+      const result = settled.kind === 'read' ? binaryOf(settled.result.value) : '';
       try {
-        reply = checked(await this.#send(echo, { ...place, records: 'all' }, shards));
+        reply = checked(await this.#record(result, { ...place, records: 'all' }, target));
       } catch (error) {
         const failure = failureOf(error);
         throw failure
@@ -197,7 +228,7 @@ export class IdempotentCall {
   unit(whole: CommandUnit, target: CommandTarget, isBlocking: boolean): IdempotentUnit {
     const { commands, isTransaction, watches } = whole;
     const shape = `${target.database} ${isTransaction} ${commands.map(({ length }) => length)}`;
-    this.#identify([shape, ...commands.flat(), ...watches]);
+    this.#identify(() => [shape, ...commands.flat(), ...watches]);
     const shards = (): Shards => this.#node.shards.of(target);
     const [key] = keysIn(whole, shards());
     const anchor =
@@ -209,8 +240,8 @@ export class IdempotentCall {
     const isGlobal = !isTransaction && shards().traitsOf(commands[0]!).isGlobal;
     return {
       run: async (unit) => {
-        if (this.#unlinked.length > 0) await this.#link(anchor, shards());
-        return runUnit(unit, this.#withTokens(shards(), place, isGlobal));
+        if (this.#unlinked.length > 0) await this.#link(anchor, target);
+        return runUnit(unit, this.#withTokens(target, place, isGlobal));
       },
       hasResult: async () => {
         const reply = await this.#send(PROBE, { ...place, records: 'none' }, shards());
@@ -224,7 +255,8 @@ export class IdempotentCall {
     };
   }
 
-  #withTokens(shards: Shards, place: Placement, isGlobal: boolean): Shards {
+  #withTokens(target: CommandTarget, place: Placement, isGlobal: boolean): Shards {
+    const shards = this.#node.shards.of(target);
     let { step } = place;
     return {
       ...shards,
@@ -238,24 +270,34 @@ export class IdempotentCall {
         const anchor = isGlobal ? this.#node.shards.anchorOf(slot) : place.anchor;
         // Each pass over the shards starts at slot 0, and must not get the replies of the last one.
         if (isGlobal && slot === 0) step = ++this.#steps;
-        if (!this.#bindsItself(anchor)) await this.#bind(shards);
+        if (!this.#bindsItself(anchor)) await this.#bind(target);
         const send = (mustBind: boolean): Promise<Reply> =>
-          shards.run(
-            { ...unit, idempotency: this.#token({ ...place, anchor, step, mustBind }) },
-            slot,
+          this.#withToken({ ...place, anchor, step, mustBind }, (idempotency) =>
+            shards.run({ ...unit, idempotency }, slot),
           );
         const result = await send(this.#mustBind);
         if (errorTextOf(result) !== `ERR ${BINDING_ELSEWHERE}`) return result;
-        await this.#bind(shards);
+        await this.#bind(target);
         return send(false);
       },
       // A unit across shards is always gathered. Its whole reply is then known before the shards
       // prepare, and a repeat finds it however the keys are divided by then.
       coordinate: async (unit) => {
-        await this.#bind(shards);
-        return shards.coordinate({ ...unit, idempotency: this.#token({ ...place, step }) });
+        await this.#bind(target);
+        return this.#withToken({ ...place, step }, (idempotency) =>
+          shards.coordinate({ ...unit, idempotency }),
+        );
       },
     };
+  }
+
+  async #withToken(
+    place: Placement,
+    send: (token: IdempotencyToken) => Promise<Reply>,
+  ): Promise<Reply> {
+    const token = this.#token(place);
+    const reply = await send(token);
+    return token.isUnique && this.#fallsBack(errorTextOf(reply)) ? send(this.#token(place)) : reply;
   }
 
   /** Names the errors of idempotency keys, and lets clients retry an unknown outcome. */
@@ -271,32 +313,32 @@ export class IdempotentCall {
     return new CallError({ ...failure, code: 'RESOURCE_EXHAUSTED', message, details: { reason } });
   }
 
-  #identify(parts: readonly (Bytes | Uint8Array)[]): void {
+  #identify(parts: RequestParts): void {
     if (this.#request !== undefined) return;
-    const { idempotencyKey: header, preconditions = '' } = this.#received;
+    const { idempotencyKey: header } = this.#received;
     this.#unlinked = idsOf(Array.isArray(header) ? header : [header]);
-    this.#request = {
-      id: this.#unlinked.shift()!,
-      fingerprint: fingerprintOf([preconditions, ...parts]),
-      ttlMs: this.#node.limits.idempotencyTtlMs,
-    };
+    const { calls, limits } = this.#node;
+    this.#request = { id: this.#unlinked.shift()!, ttlMs: limits.idempotencyTtlMs, parts };
+    this.#isLean = !calls.outdatedMember(FeatureFormat.leanRecords);
   }
 
   /**
    * An interceptor may add a random key before or after the caller's own. So each further key
    * records the id under which the call runs, and a repeat adopts the id that it finds there.
    */
-  async #link(anchor: Bytes, shards: Shards): Promise<void> {
+  async #link(anchor: Bytes, target: CommandTarget): Promise<void> {
     for (const id of this.#unlinked) {
       const place = { id, step: LINK_STEP, records: 'all', anchor } as const;
-      const first = checked(await this.#send(['echo', this.#request!.id], place, shards));
-      this.#request = { ...this.#request!, id: first as Bytes };
+      this.#request!.id = checked(await this.#record(this.#request!.id, place, target)) as Bytes;
     }
     this.#unlinked = [];
   }
 
   #token(place: Placement): IdempotencyToken {
-    return { ...this.#request!, ...place };
+    const { id, ttlMs, parts } = this.#request!;
+    if (this.#isUnique) return { id, ttlMs, fingerprint: NO_FINGERPRINT, isUnique: true, ...place };
+    this.#fingerprint ??= fingerprintOf([this.#received.preconditions ?? '', ...parts()]);
+    return { id, ttlMs, fingerprint: this.#fingerprint, ...place };
   }
 
   /** Whether the shard of this anchor can bind the key to the request in the write's own commit. */
@@ -307,11 +349,11 @@ export class IdempotentCall {
     return own.length <= 1 && other.length <= 1 && own[0] === other[0];
   }
 
-  async #bind(shards: Shards): Promise<void> {
+  async #bind(target: CommandTarget): Promise<void> {
     if (this.#isBound) return;
     const anchor = bindingAnchor(this.#request!.id);
     const reply = await this.#node.bindings.run(this.#slotOf(anchor), this.#remainingMs, () =>
-      this.#send(PROBE, { step: 0, records: 'all', anchor }, shards),
+      this.#record('', { step: 0, records: 'all', anchor }, target),
     );
     const error = errorTextOf(reply ?? null);
     if (error !== undefined && reasons.get(error) === 'IDEMPOTENCY_KEY_REUSED') {
@@ -320,10 +362,34 @@ export class IdempotentCall {
     this.#isBound = true;
   }
 
+  /**
+   * Stores a record that has no write to carry it. Returns the first result that was recorded, null
+   * if there is none, or the token's rejection as an error reply.
+   */
+  async #record(result: Bytes, place: Placement, target: CommandTarget): Promise<Reply> {
+    const { shards } = this.#node;
+    const isLookup = place.records === 'none';
+    if (this.#isLean) {
+      const key = shards.routingKeyOf(keyOfStored(place.anchor), databaseOfStored(place.anchor));
+      const token = encodeIdempotencyToken(this.#token(place));
+      const settled = await target.run(opFor.record(key, bytesOfBinary(result), token));
+      if (settled.kind === 'written' && settled.previous !== undefined)
+        return decodeReply(binaryOf(settled.previous.value));
+      if (settled.kind !== 'failed') return isLookup ? null : result;
+      const error = errorOf(settled) ?? '';
+      if (reasons.has(error)) return errorReply(error);
+      if (!this.#fallsBack(error)) throw settled.error;
+    }
+    // Below `leanRecords`, a command stores the same record.
+    const reply = await this.#send(isLookup ? PROBE : ['echo', result], place, shards.of(target));
+    return isStatus(reply, NO_RECORD) ? null : reply;
+  }
+
   #send(args: CommandArgs, place: Placement, shards: Shards): Promise<Reply> {
-    const unit = { ...unitOf(args), idempotency: this.#token(place) };
     const slot = this.#slotOf(place.anchor);
-    return runUnit(unit, { ...shards, run: (sent) => shards.run(sent, slot) });
+    const inSlot: Shards = { ...shards, run: (sent) => shards.run(sent, slot) };
+    const unit = unitOf(args);
+    return this.#withToken(place, (idempotency) => runUnit({ ...unit, idempotency }, inSlot));
   }
 
   #slotOf(anchor: Bytes): number {
@@ -345,8 +411,8 @@ function inDoubt(failure: CallFailure, why: string): CallError {
   return new CallError({ ...failure, outcome: 'unknown', message });
 }
 
-function lacksBinding(op: SettledOp): boolean {
-  return op.kind === 'failed' && failureOf(op.error)?.message === BINDING_ELSEWHERE;
+function errorOf(op: SettledOp): string | undefined {
+  return op.kind === 'failed' ? failureOf(op.error)?.message : undefined;
 }
 
 function checked(reply: Reply): Reply {

@@ -72,7 +72,7 @@ function describe(ops: readonly BatchPart[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
     if (op === undefined) continue;
     if (!opRule(op.kind).isEvaluated) {
       names.add(op.kind);
-      key ??= binaryOf(op.bytes, op.keyStart, op.keyEnd);
+      if (op.kind !== 'record') key ??= binaryOf(op.bytes, op.keyStart, op.keyEnd);
       opCount += 1;
       continue;
     }

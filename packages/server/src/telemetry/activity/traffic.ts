@@ -119,8 +119,8 @@ export class Traffic implements ActivityObserver {
   #sampleOp(op: DecodedOp, result: ReadResult | undefined): void {
     const writes = isWrite(op.kind);
     const weight = this.#sample(writes);
-    const { isForAll, isRange, isUse } = opRule(op.kind);
-    if (isForAll || isRange || isNearSync(op)) return;
+    const { isForAll, isRange, isRouted, isUse } = opRule(op.kind);
+    if (isForAll || isRange || isRouted || isNearSync(op)) return;
     const key = binaryOf(op.bytes, op.keyStart, op.keyEnd);
     this.#addUse(key, writes, weight);
     const isServed = result?.code === Code.OK || result?.code === Code.UNSPECIFIED;

@@ -2,6 +2,7 @@ import { CasheError } from '@cashe/client/core';
 import {
   bytesOfBinary,
   decodeCommandRequest,
+  decodeIdempotencyToken,
   encodeCommandResult,
   encodeReply,
   opFor,
@@ -12,8 +13,9 @@ import { NodeShards } from '../../../src/frontends/shared/commands/node-shards.j
 import { IdempotentCall } from '../../../src/frontends/shared/idempotent-call.js';
 import { realScheduler } from '../../../src/system/real-time.js';
 
-function newCall(isKeyUnique = false): IdempotentCall {
-  const calls = { hello: () => undefined, groupsWith: () => [0], outdatedMember: () => undefined };
+function newCall(isKeyUnique = false, formatMax = 24): IdempotentCall {
+  const outdatedMember = (format: number) => (format > formatMax ? 'old' : undefined);
+  const calls = { hello: () => undefined, groupsWith: () => [0], outdatedMember };
   const node = {
     calls,
     limits: { idempotencyTtlMs: 1000 },
@@ -39,13 +41,63 @@ it('says why a batch with a rejected op has an unknown outcome', async () => {
   );
 });
 
-it('gives a unique key the token of 0.13.0, whose nodes may get the retry', async () => {
-  const tokens = [];
-  await newCall(true).runOps([opFor.set('k', Buffer.from('value'), 0, false)], async ([op]) => {
-    tokens.push(Buffer.from(op.idempotency, 'latin1').toString('hex'));
-    return [{ kind: 'written' }];
-  });
-  expect(tokens).toEqual(['c9dbb68f6ce2922386621192cdb10042af19e4730001000003e800']);
+const TOO_NEW = 'node old runs a release that does not know this: upgrade it first';
+const tooNew = {
+  kind: 'failed',
+  error: new CasheError('INVALID_ARGUMENT', TOO_NEW, { outcome: 'notCommitted' }),
+};
+const UNIQUE_TOKEN = 'c9dbb68f6ce292238662119200000000000000000001000003e808';
+const TOKEN_OF_0_13 = 'c9dbb68f6ce2922386621192cdb10042af19e4730001000003e800';
+
+function replied(reply: string) {
+  const result = encodeCommandResult({ replies: [reply], missingScripts: [] });
+  return { kind: 'written', result: bytesOfBinary(result) };
+}
+
+it.each([
+  [24, 24, [UNIQUE_TOKEN]],
+  [23, 23, [TOKEN_OF_0_13]],
+  [24, 23, [UNIQUE_TOKEN, TOKEN_OF_0_13]],
+])(
+  'sends a unique key if the node sees format %d and the leader %d',
+  async (own, leaders, sent) => {
+    const tokens = [];
+    const set = opFor.set('k', Buffer.from('value'), 0, false);
+    const settled = await newCall(true, own).runOps([set], async ([{ idempotency }]) => {
+      tokens.push(Buffer.from(idempotency, 'latin1').toString('hex'));
+      return [
+        leaders < 24 && decodeIdempotencyToken(idempotency).isUnique ? tooNew : { kind: 'written' },
+      ];
+    });
+    expect([tokens, settled]).toEqual([sent, [{ kind: 'written' }]]);
+  },
+);
+
+it.each([
+  [24, 24, 'record record invalidateTag record'],
+  [23, 23, 'echo ping invalidateTag echo'],
+  [24, 23, 'record echo ping invalidateTag echo'],
+])(
+  'records an invalidation if the node sees format %d and the leader %d',
+  async (own, leaders, sent) => {
+    const names = [];
+    await newCall(false, own).runOps([opFor.invalidateTag('t')], async ([{ kind, value }]) => {
+      const isCommand = kind === 'execute' || kind === 'query';
+      names.push(isCommand ? decodeCommandRequest(value).units[0].commands[0][0] : kind);
+      if (!isCommand) return [kind === 'record' && leaders < 24 ? tooNew : { kind: 'written' }];
+      return [replied(names.at(-1) === 'ping' ? '+PONG\r\n' : '$0\r\n\r\n')];
+    });
+    expect(names.join(' ')).toBe(sent);
+  },
+);
+
+it('sends a command again if its leader accepts no unique token yet', async () => {
+  const run = async ({ value }) => {
+    const { isUnique } = decodeCommandRequest(value).units[0].idempotency;
+    return replied(isUnique ? `-ERR ${TOO_NEW}\r\n` : ':1\r\n');
+  };
+  const add = unitOf(['incr', 'n']);
+  expect(await newCall(true).unit(add, { database: 0, protocol: 3, run }, false).run(add)).toBe(1);
 });
 
 it('does not get the recorded replies when a flush must visit the shards again', async () => {
@@ -54,8 +106,7 @@ it('does not get the recorded replies when a flush must visit the shards again',
     const { step } = decodeCommandRequest(value).units[0].idempotency;
     const firstSlot = recorded.size === 0 ? 1 : 0;
     if (!recorded.has(step)) recorded.set(step, encodeReply([[0, firstSlot, 1024], 'done'], 3));
-    const result = encodeCommandResult({ replies: [recorded.get(step)], missingScripts: [] });
-    return { kind: 'written', result: bytesOfBinary(result) };
+    return replied(recorded.get(step));
   };
   const flush = unitOf(['flushall']);
   const unit = newCall().unit(flush, { database: 0, protocol: 3, run }, false);
@@ -64,7 +115,8 @@ it('does not get the recorded replies when a flush must visit the shards again',
 
 it('gives SWAPDB the same record in one shard and across shards', async () => {
   const tokens = [];
-  const run = async ({ value }) => {
+  const run = async ({ kind, value }) => {
+    if (kind === 'record') return { kind: 'written' };
     const [{ commands, idempotency }] = decodeCommandRequest(value).units;
     const isFirst = commands[0][0] === 'swapdb' && tokens.push(idempotency) === 1;
     const crossing = isFirst ? { shard: 1, bounds: [] } : undefined;

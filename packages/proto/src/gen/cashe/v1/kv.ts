@@ -1264,6 +1264,7 @@ export interface PublishedMessage {
  * strict: an op with an unknown field, a repeated singular field, a key that is not UTF-8 or
  * trailing bytes is rejected.
  * Field 13 of a write's request, and of a CommandUnit, is reserved for a node's idempotency token.
+ * Field 16 of an Op is reserved for the op with which a node stores an idempotency record.
  */
 export interface Op {
   /**
