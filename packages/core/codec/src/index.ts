@@ -92,7 +92,7 @@ export {
   changesMessage,
   changesWithin,
   commandLimitMs,
-  formatOfValues,
+  formatOfSettings,
   initialSettings,
   internalSettings,
   requestedSettingsError,
@@ -224,7 +224,6 @@ export {
 export {
   decodeLibraries,
   encodeLibraries,
-  LIBRARIES_FORMAT,
   type Library,
   type LibraryFunction,
   LibraryTable,
@@ -310,7 +309,6 @@ export {
   ENTRY_OPS_MAX,
   INTEGER_MAX,
   KEY_BYTES_MAX,
-  LARGE_FORMAT,
   LARGE_VALUE_BYTES_MIN,
   MESSAGE_BYTES_LIMIT,
   NODE_ID_BYTES_MAX,
@@ -339,15 +337,11 @@ export {
   wholeEntryLimitsMax,
   windowBytesFor,
 } from './limits.js';
-export { FeatureFormat, UPGRADE_FIRST } from './log/feature-formats.js';
+export { BASE_FORMAT, FeatureFormat, UPGRADE_FIRST } from './log/feature-formats.js';
 export {
-  BASE_FORMAT,
   FORMAT_VERSION,
-  formatOfAccess,
   formatOfGroups,
-  formatOfNodes,
   formatVersionOf,
-  SLOTS_FORMAT,
 } from './log/format.js';
 export {
   decodeMovedKeys,
@@ -458,12 +452,8 @@ export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
 export { decodeTransaction } from './ops/op-parser.js';
 export {
   asLock,
-  COMMANDS_FORMAT,
-  CONDITIONS_FORMAT,
   formatOf,
-  INCREMENT_FORMAT,
   isWrite,
-  LOCKS_FORMAT,
   lockFlag,
   lockQuotaErrors,
   missedRead,
@@ -478,16 +468,12 @@ export {
   opKinds,
   opRule,
   opWith,
-  PREVIOUS_FORMAT,
   type ProvidedFields,
   provided,
   type ReadKind,
   type ReadResult,
   returningPrevious,
-  TAGS_FORMAT,
-  TRANSACTION_FORMAT,
   tagged,
-  WIDE_COUNTS_FORMAT,
   type WriteKind,
 } from './ops/ops.js';
 export {
@@ -495,7 +481,6 @@ export {
   type DecodeOpsOptions,
   decodeOps,
   decodeOpsForApply,
-  formatOfKeys,
   type RejectedOp,
 } from './ops/ops-decoder.js';
 export { encodedOpBytes, OpsEncoder } from './ops/ops-encoder.js';

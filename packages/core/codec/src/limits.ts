@@ -1,20 +1,15 @@
-import { FeatureFormat } from './log/feature-formats.js';
-
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-/** The log format that added large keys, values and commands. */
-export const LARGE_FORMAT: number = FeatureFormat.largePayloads;
-
 export const KEY_BYTES_MAX: number = 16 * KIB;
-/** The longest key before LARGE_FORMAT, and still the limit of role prefixes. */
+/** The limit of role prefixes. Longer keys take slower paths. */
 export const SHORT_KEY_BYTES_MAX: number = KIB;
 /** The longest channel or pattern. It fits `__keyspace@15__:` plus a key. */
 export const CHANNEL_BYTES_MAX: number = KEY_BYTES_MAX + 64;
 export const VALUE_BYTES_MAX_MIN: number = KIB;
 export const VALUE_BYTES_MAX_DEFAULT: number = 16 * MIB;
 export const VALUE_BYTES_MAX_LIMIT: number = 64 * MIB;
-/** The largest value before LARGE_FORMAT, when a value had to fit one log entry. */
+/** The largest value that a stored log entry may hold without being cut into parts. */
 export const WHOLE_VALUE_BYTES_MAX: number = 8 * MIB;
 /** Strings of this size or more are patched in place. Part of the log format. */
 export const EDITABLE_BYTES_MIN: number = 128 * KIB;
@@ -40,7 +35,7 @@ export const TAGS_MAX = 256;
 export const TAG_NAME_BYTES_MAX: number = 4 * KIB;
 /** Maximum size of all tags of a key. With the longest key, they fit PAYLOAD_SLACK_BYTES. */
 export const KEY_TAGS_BYTES_MAX: number = 108 * KIB;
-/** The limits before `FeatureFormat.manyTags`. */
+/** Most keys have at most this many tags, of at most this size, and take faster paths. */
 export const FEW_TAGS_MAX = 8;
 export const SHORT_TAG_BYTES_MAX = 256;
 /** Bytes counted against the cache limit per (key, tag) pair. */

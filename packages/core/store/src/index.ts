@@ -41,7 +41,6 @@ export {
   encodeEntry,
   entryBytesMax,
   envelopeBytesMax,
-  formatOfHints,
   layOutEntry,
   recencyHintBytesMax,
   seenKeyBytesMax,

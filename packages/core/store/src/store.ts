@@ -14,8 +14,8 @@
 
 import {
   type AccessPolicy,
+  BASE_FORMAT,
   binaryOf,
-  COMMANDS_FORMAT,
   Code,
   type CountPage,
   compareSpans,
@@ -141,12 +141,8 @@ export function createStore(genesis: StoreGenesis, pageMemory?: PageMemory): Sta
 
 export class Store implements StateMachine {
   appliedIndex = 0;
-  /**
-   * The newest format, beyond COMMANDS_FORMAT, that a round, a chunk of migrated keys or an entry
-   * that matches wildcard tags has declared. The store does not interpret what commands write, so
-   * all later snapshots declare that format too.
-   */
-  roundFormat = 1;
+  /** See `StateMachine.loggedFormat`. */
+  loggedFormat: number = BASE_FORMAT;
   readonly genesis: StoreGenesis;
   readonly engine: Engine;
   readonly sessions: SessionTable;
@@ -201,6 +197,7 @@ export class Store implements StateMachine {
     }
     engine.nowMs = Math.max(engine.nowMs, header.clusterTimeMs);
     this.ages.note(engine);
+    this.loggedFormat = Math.max(this.loggedFormat, header.formatVersion);
     engine.checksTtls = header.formatVersion >= FeatureFormat.checkedTtls;
     engine.matchesWildcards = header.formatVersion >= FeatureFormat.wildcardTags;
     const hasEffects = decoded.outcomes !== undefined || header.span?.kind === 'prepare';
@@ -208,7 +205,6 @@ export class Store implements StateMachine {
       engine.capacity.hasTtlShare = true;
     if (header.span?.kind === 'prepare') {
       engine.spans.prepare(header.span, firstIndex);
-      this.keepRoundFormat(header.formatVersion);
       if (engine.spans.prepared !== undefined) return this.applyHeld(index, payload);
     }
     if (decoded.outcomes !== undefined && header.formatVersion >= FeatureFormat.stringEdits) {
@@ -217,8 +213,6 @@ export class Store implements StateMachine {
     // The leader evaluated the entry's Redis commands against exactly this state, so their writes
     // are applied before anything expires or is evicted.
     const round = decoded.outcomes && this.applyRound(firstIndex, payload, decoded.outcomes);
-    const addsKeys = round !== undefined || header.control?.kind === 'moveKeys';
-    if (addsKeys || engine.matchesWildcards) this.keepRoundFormat(header.formatVersion);
     if (header.restartLeases || prepared?.restartsLeases) restartLeases(engine);
     maintain(engine);
     compactRecords(engine);
@@ -584,10 +578,6 @@ export class Store implements StateMachine {
     standIn.engine.revision = this.engine.revision;
     standIn.share();
     return standIn;
-  }
-
-  keepRoundFormat(format: number): void {
-    if (format > COMMANDS_FORMAT) this.roundFormat = Math.max(this.roundFormat, format);
   }
 
   /** Called by the restorer once the state is complete as of `index`. */

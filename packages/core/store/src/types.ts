@@ -220,8 +220,11 @@ export interface StateMachine {
   apply(index: number, data: Uint8Array, known: DecodedEntry | undefined): AppliedEntry;
   /** Whether the last applied entry was a part that did not complete its entry. */
   readonly isStaging: boolean;
-  /** A log format that the shard has used, so that all members support it. Snapshots keep it. */
-  readonly roundFormat?: number;
+  /**
+   * The newest format of the applied entries, and at least BASE_FORMAT. All members support it.
+   * Snapshots declare it, because they may hold whatever those entries have stored.
+   */
+  readonly loggedFormat: number;
   /** Estimates the bytes of stored strings that applying the entry next would copy. */
   rewrittenBytes(entry: DecodedEntry): number;
   /** Advances past an entry that carries nothing for the state machine (no-op, configuration). */
@@ -369,8 +372,8 @@ export interface StateMachine {
   /**
    * The memory that the snapshot in progress adds: the old versions that it has yet to write, less
    * what the keys have shrunk since it began. While this exceeds `earlyAboveBytes`, the scan writes
-   * old versions before their turn, which needs `FeatureFormat.earlyRecords`. While it writes a
-   * large collection, up to twice that threshold is added as a reserve.
+   * old versions before their turn. While it writes a large collection, up to twice that threshold
+   * is added as a reserve.
    */
   readonly snapshotBytes: number;
   /** The part of its keys, from 0 to 1, that the snapshot in progress has written. */

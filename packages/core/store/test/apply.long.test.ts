@@ -157,7 +157,7 @@ describe('a corrupt log', () => {
   it('throws on a newer format', () => {
     const { machine } = new Driver();
     const data = encodeEntry(payloadOf({}));
-    const at = data.indexOf(1, 3);
+    const at = data.indexOf(0x08) + 1;
     data[at] = 99;
     expect(() => machine.apply(1, data, undefined)).toThrow(/newer than/);
   });

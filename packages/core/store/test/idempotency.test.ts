@@ -80,7 +80,10 @@ it('deletes from a full cache, and runs a write again that had no room', () => {
 
 it('gives each principal its own keys and a share of the memory', () => {
   const driver = new Driver({ sessionBytesMax: 10_000, bytesMax: 100_000, valueBytesMax: 1024 });
-  const results = Array.from({ length: 40 }, (_, at) => driver.write([keyed(add, `${at}`)]));
+  // In this format the allowance is the only pool.
+  const header = { formatVersion: FeatureFormat.recordPools - 1 };
+  const write = (at: number) => driver.write([keyed(add, `${at}`)], header);
+  const results = Array.from({ length: 40 }, (_, at) => write(at));
   const stored = results.filter(({ firstRevision }) => firstRevision > 0).length;
   expect(results[39].exceptions[0].message).toBe(idempotencyErrors.IDEMPOTENCY_MEMORY_FULL);
   expect(writeAs('alice', driver, keyed(add, '0')).counted.count).toBe(1);
@@ -88,13 +91,12 @@ it('gives each principal its own keys and a share of the memory', () => {
   expect(driver.machine.stats().idempotencyBytes).toBeLessThan(10_000);
 });
 
-it('migrates the record of a write that changed nothing, in the format that has records', () => {
+it('migrates the record of a write that changed nothing', () => {
   const migration = new Migration();
   const remove = keyed(opFor.delete('k'));
   migration.source.write([remove]);
   migration.begin();
   expect(migration.finish()).toBe(Code.OK);
-  expect(migration.formatMax).toBe(19);
   migration.target.set('k', 'v');
   expect(migration.target.write([remove]).exceptions[0].code).toBe(Code.NOT_FOUND);
 });

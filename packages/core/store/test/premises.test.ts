@@ -1,10 +1,8 @@
-import { bytesField, bytesOfBinary, Code, FeatureFormat } from '@cashe/codec';
+import { bytesField, bytesOfBinary, Code } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { decodeEntry, encodeEntry, entryBytesMax } from '../src/index.js';
 import { Driver, payloadOf } from './support/driver.js';
 import { commit, effectFor } from './support/effects.js';
-
-const formatVersion = FeatureFormat.earlyRounds;
 
 /** Evaluates an update of `k`, lets something else happen, and then applies the round. */
 function applyAfter(between: (driver: Driver) => unknown): [Code, string | undefined] {
@@ -15,7 +13,6 @@ function applyAfter(between: (driver: Driver) => unknown): [Code, string | undef
   between(driver);
   driver.sequence++;
   const header = {
-    formatVersion,
     clusterTimeMs: 0,
     evaluatedAfter: driver.machine.appliedIndex,
     envelopes: [driver.envelope({})],
@@ -63,10 +60,10 @@ describe('an early round', () => {
     const large = Number.MAX_SAFE_INTEGER;
     const key = { key: '\xff\x03\0'.repeat(9000), revision: large, expireAtMs: large };
     const premises = { keys: Array(200).fill(key), roomBytes: large, roomEntries: large };
-    const payload = payloadOf({ formatVersion, evaluatedAfter: 1, premises });
+    const payload = payloadOf({ evaluatedAfter: 1, premises });
     const data = encodeEntry(payload);
     expect(decodeEntry(data)).toEqual(payload);
     expect(data.length).toBeLessThanOrEqual(entryBytesMax(payload));
-    expect(() => encodeEntry(payloadOf({ formatVersion, premises }))).toThrow('only in a round');
+    expect(() => encodeEntry(payloadOf({ premises }))).toThrow('only in a round');
   });
 });

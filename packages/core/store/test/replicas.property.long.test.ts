@@ -69,8 +69,6 @@ function run(plan: Plan): void {
   compare(machine, twin);
   if (snapshotIndex === 0) return;
   const restored = restore(chunks, snapshotIndex) as Store;
-  // A store goes on declaring the format of the snapshot that it was restored from.
-  (machine as Store).keepRoundFormat(restored.roundFormat);
   compare(machine, goOn(driver, restored));
 }
 

@@ -1,9 +1,9 @@
 /** A single in-memory node, which applies entries to the real state machine without a Raft log. */
 import { crc32 } from 'node:zlib';
 import {
+  BASE_FORMAT,
   type BatchEnvelope,
   bootstrapSettings,
-  COMMANDS_FORMAT,
   Code,
   type ControlOp,
   type DecodedOp,
@@ -36,7 +36,6 @@ import {
   type AppliedEntry,
   createStore,
   encodeEntry,
-  formatOfHints,
   type StateMachine,
   withAdvice,
 } from '@cashe/store';
@@ -188,7 +187,7 @@ export class TestNode {
   #apply(fields: Partial<EntryHeader>, batches: readonly Uint8Array[] = []): AppliedEntry {
     const recencyHints = this.#store.hints.take(Infinity);
     const header = {
-      formatVersion: Math.max(formatVersionOf(fields.control), formatOfHints(recencyHints)),
+      formatVersion: formatVersionOf(fields.control),
       clusterTimeMs: this.#clusterTimeMs(),
       restartLeases: false,
       envelopes: [],
@@ -266,7 +265,7 @@ export class TestNode {
     const clusterTimeMs = this.#clusterTimeMs();
     const outcomes = this.#commands.round(envelope, ops, clusterTimeMs, this.waiters.admission());
     const evaluatedAfter = this.#store.appliedIndex;
-    const header = { formatVersion: COMMANDS_FORMAT, clusterTimeMs, evaluatedAfter };
+    const header = { formatVersion: BASE_FORMAT, clusterTimeMs, evaluatedAfter };
     return this.#apply({ ...header, envelopes: [envelope] }, [outcomes]);
   }
 

@@ -192,9 +192,7 @@ export interface CommandContext {
   notify(eventClass: EventClass, event: string, key: Bytes, database?: number): void;
   /** Publishes after the commit. Returns the number of subscribers. */
   publish(channel: Bytes, message: Bytes, isSharded: boolean): number;
-  /** Makes the log entry of the writes declare this format, which is at most BASE_FORMAT. */
-  useFormat(format: number): void;
-  /** Like `useFormat` for a newer one. Throws an error naming `feature` if a member lacks it. */
+  /** Raises the entry's log format. Throws an error naming `feature` if a member lacks it. */
   requireFormat(format: number, feature: string): void;
   /** Like `requireFormat`, but returns false instead of throwing. */
   tryFormat(format: number): boolean;

@@ -5,7 +5,6 @@
  */
 import {
   INTEGER_MAX,
-  LARGE_FORMAT,
   PAYLOAD_BYTES_LIMIT,
   SESSION_WINDOW_DEFAULT,
   SESSION_WINDOW_MAX,
@@ -13,7 +12,6 @@ import {
   VALUE_BYTES_MAX_LIMIT,
   VALUE_BYTES_MAX_MIN,
 } from '../limits.js';
-import { FeatureFormat } from '../log/feature-formats.js';
 import { KeyGroups, type SlotHash } from './key-groups.js';
 import { decodeKeyMoves } from './key-moves.js';
 import { decodeKeyUse } from './key-use.js';
@@ -34,8 +32,6 @@ interface Rule<Key> {
    * it.
    */
   readonly format?: number;
-  /** The log format that made the setting changeable, if that is later than `format`. */
-  readonly changeFormat?: number;
   /** One sentence for the REST reference. */
   readonly about: string;
   /**
@@ -75,8 +71,6 @@ export interface ChoiceRule<Choice extends string = string, Key = string> extend
   readonly kind: 'choice';
   readonly initial: Choice;
   readonly choices: readonly Choice[];
-  /** The log format of each choice that was added later than the setting. */
-  readonly choiceFormats?: Readonly<Record<string, number>>;
   /** Other names that users may give for choices. The Redis port uses these names. */
   readonly aliases?: Readonly<Record<string, Choice>>;
 }
@@ -156,7 +150,6 @@ export class SettingRules {
     key: 'cache.max_value_bytes',
     field: 40,
     snapshotField: 4,
-    changeFormat: LARGE_FORMAT,
     kind: 'bytes',
     initial: VALUE_BYTES_MAX_DEFAULT,
     min: VALUE_BYTES_MAX_MIN,
@@ -222,7 +215,6 @@ export class SettingRules {
     kind: 'choice',
     initial: 'volatile-lru',
     choices: ['lru', 'noeviction', 'volatile-lru'],
-    choiceFormats: { 'volatile-lru': 17 },
     aliases: { 'allkeys-lru': 'lru' },
     about: 'What happens when the cache is full.',
     option: {
@@ -382,7 +374,7 @@ export class SettingRules {
   readonly requestBytesMax: NumberRule<'cache.max_request_bytes'> = {
     key: 'cache.max_request_bytes',
     field: 41,
-    format: LARGE_FORMAT,
+    format: 17,
     kind: 'bytes',
     initial: 0,
     min: 0,
@@ -397,7 +389,7 @@ export class SettingRules {
   readonly replyBytesMax: NumberRule<'cache.max_reply_bytes'> = {
     key: 'cache.max_reply_bytes',
     field: 42,
-    format: LARGE_FORMAT,
+    format: 17,
     kind: 'bytes',
     initial: 0,
     min: 0,
@@ -412,7 +404,7 @@ export class SettingRules {
   readonly commandMsMax: NumberRule<'cache.max_command_ms'> = {
     key: 'cache.max_command_ms',
     field: 43,
-    format: LARGE_FORMAT,
+    format: 17,
     kind: 'ms',
     initial: 0,
     min: 0,
@@ -427,7 +419,7 @@ export class SettingRules {
   readonly keyGroups: TextRule<'cluster.key_groups'> = {
     key: 'cluster.key_groups',
     field: 50,
-    format: FeatureFormat.keyGroups,
+    format: 18,
     kind: 'text',
     initial: '',
     parse: KeyGroups.parse,
@@ -441,7 +433,7 @@ export class SettingRules {
   readonly nextKeyGroups: TextRule<'cluster.next_key_groups'> & { readonly isOwn: true } = {
     key: 'cluster.next_key_groups',
     field: 51,
-    format: FeatureFormat.keyGroups,
+    format: 18,
     kind: 'text',
     initial: '',
     parse: KeyGroups.parse,
@@ -451,7 +443,7 @@ export class SettingRules {
   readonly keyUse: TextRule<'cluster.key_use'> & { readonly isOwn: true } = {
     key: 'cluster.key_use',
     field: 52,
-    format: FeatureFormat.keyGroups,
+    format: 18,
     kind: 'text',
     initial: '',
     parse: decodeKeyUse,
@@ -461,7 +453,7 @@ export class SettingRules {
   readonly revisionMin: NumberRule<'cluster.revision_min'> & { readonly isOwn: true } = {
     key: 'cluster.revision_min',
     field: 53,
-    format: FeatureFormat.keyGroups,
+    format: 18,
     kind: 'count',
     initial: 0,
     min: 0,
@@ -472,7 +464,7 @@ export class SettingRules {
   readonly pipelineOrder: ChoiceRule<'connection' | 'key', 'cluster.pipeline_order'> = {
     key: 'cluster.pipeline_order',
     field: 70,
-    format: FeatureFormat.pipelineOrder,
+    format: 19,
     kind: 'choice',
     initial: 'connection',
     choices: ['connection', 'key'],
@@ -487,7 +479,7 @@ export class SettingRules {
   readonly shardBudgets: TextRule<'cluster.shard_budgets'> & { readonly isOwn: true } = {
     key: 'cluster.shard_budgets',
     field: 84,
-    format: FeatureFormat.shardBudgets,
+    format: 19,
     kind: 'text',
     initial: '',
     parse: decodeShardBudgets,
@@ -497,7 +489,7 @@ export class SettingRules {
   readonly keyMoves: TextRule<'cluster.key_moves'> & { readonly isOwn: true } = {
     key: 'cluster.key_moves',
     field: 85,
-    format: FeatureFormat.keyMoves,
+    format: 19,
     kind: 'text',
     initial: '',
     parse: decodeKeyMoves,
@@ -508,7 +500,7 @@ export class SettingRules {
     {
       key: 'cluster.suggested_key_groups',
       field: 90,
-      format: FeatureFormat.groupSuggestions,
+      format: 19,
       kind: 'text',
       initial: '',
       parse: KeyGroups.parse,
@@ -518,7 +510,7 @@ export class SettingRules {
   readonly slotHash: ChoiceRule<SlotHash, 'cluster.slot_hash'> = {
     key: 'cluster.slot_hash',
     field: 100,
-    format: FeatureFormat.slotHash,
+    format: 20,
     kind: 'choice',
     initial: 'murmur3',
     choices: ['murmur3', 'redis'],

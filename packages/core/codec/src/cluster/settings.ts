@@ -1,6 +1,7 @@
 /** The types, conversions and validation of the settings that `setting-rules.ts` declares. */
 
 import { CodecError } from '../errors.js';
+import { BASE_FORMAT } from '../log/feature-formats.js';
 import {
   type ChoiceRule,
   type SettingRule,
@@ -8,7 +9,6 @@ import {
   settingRules,
   type TextRule,
 } from './setting-rules.js';
-import { formatOfShardBudgets } from './shard-budgets.js';
 
 export type SettingName = keyof SettingRules;
 export type Settings = { readonly [Name in SettingName]: SettingRules[Name]['initial'] };
@@ -84,22 +84,9 @@ export function settingsFrom(numbers: Readonly<Record<SettingName, number | stri
   return Object.fromEntries(values) as Settings;
 }
 
-/** Returns the oldest log format that supports all of these settings. */
+/** Returns the log format that these settings need. */
 export function formatOfSettings(names: readonly SettingName[]): number {
-  return Math.max(1, ...names.map((name) => settingRules[name].format ?? 1));
-}
-
-/** Like `formatOfSettings`, but also considers the format that each chosen value needs. */
-export function formatOfValues(
-  names: readonly SettingName[],
-  values: { readonly [Name in SettingName]?: SettingValue | undefined },
-): number {
-  const formats = names.map((name) => {
-    const rule: SettingRule = settingRules[name];
-    if (name === 'shardBudgets') return formatOfShardBudgets(String(values[name]));
-    return rule.kind === 'choice' ? (rule.choiceFormats?.[String(values[name])] ?? 1) : 1;
-  });
-  return Math.max(formatOfSettings(names), ...formats);
+  return Math.max(BASE_FORMAT, ...names.map((name) => settingRules[name].format ?? 1));
 }
 
 /** Returns the choice that `text` names, by an alias or in any case, or else `text` itself. */
@@ -109,21 +96,15 @@ export function resolveAlias({ aliases = {}, choices }: ChoiceRule, text: string
   return choices.includes(word) ? word : text;
 }
 
-/** Returns the oldest log format in which all of these settings can be changed. */
-export function formatOfChanges(names: readonly SettingName[]): number {
-  const formats = names.map((name) => settingRules[name].changeFormat ?? 1);
-  return Math.max(formatOfSettings(names), ...formats);
-}
-
 /** Returns the values of all changeable settings that the given log format supports. */
 export function changesWithin(format: number, settings: Settings): SettingsChanges {
-  const known = changeableSettings.filter((name) => formatOfChanges([name]) <= format);
+  const known = changeableSettings.filter((name) => formatOfSettings([name]) <= format);
   return Object.fromEntries(known.map((name) => [name, settings[name]]));
 }
 
 /**
  * Returns the settings to store in snapshots and to hash. A setting added after format 1 is left
- * out while it is 0 or its first choice, so that older releases get the same result.
+ * out while it is 0 or its first choice, so that adding it changed no digest.
  */
 export function settingsInUse(settings: Settings): readonly SettingName[] {
   return settingNames.filter((name) => {

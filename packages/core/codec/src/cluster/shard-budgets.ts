@@ -7,7 +7,6 @@
  */
 import { CodecError } from '../errors.js';
 import { shardBytesMin } from '../limits.js';
-import { FeatureFormat } from '../log/feature-formats.js';
 
 /** Slots by group. */
 type Amounts = ReadonlyMap<number, number>;
@@ -64,8 +63,4 @@ export function budgetBytesMin(
   const bytes = Math.min(settings.bytesMax, shardBytesMin(settings.valueBytesMax));
   const isDivided = isSoft && settings.bytesMax >= DIVIDED_VALUES_MIN * bytes;
   return isDivided ? Math.min(bytes, Math.floor(settings.bytesMax * KEPT_PART)) : bytes;
-}
-
-export function formatOfShardBudgets(text: string): number {
-  return text.includes(SOFT) ? FeatureFormat.softBudgets : FeatureFormat.shardBudgets;
 }

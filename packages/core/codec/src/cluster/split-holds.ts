@@ -3,11 +3,7 @@
  * that would break a client. The metadata group stores the holds as a bit set in the `splitHolds`
  * setting; a new kind of hold takes the next free bit.
  */
-import { settingRules } from './setting-rules.js';
 import type { Settings } from './settings.js';
-
-/** The log format version that added `cluster.auto_split` and the commands for automatic splits. */
-export const AUTO_SPLIT_FORMAT: number = settingRules.autoSplit.format ?? 1;
 
 export const SplitHold = {
   /** No node sets these two bits any more, but a stored one still holds splits. */

@@ -3,12 +3,8 @@
  * docs/internals/commands.md#functions.
  */
 import { CodecError } from '../errors.js';
-import { FeatureFormat } from '../log/feature-formats.js';
 import type { Bytes } from './binary.js';
 import { bytesField, FieldReader, uintField } from './binary-fields.js';
-
-/** The log format that added function libraries. */
-export const LIBRARIES_FORMAT: number = FeatureFormat.libraries;
 
 export interface LibraryFunction {
   readonly name: Bytes;

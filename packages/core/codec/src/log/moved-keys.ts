@@ -4,15 +4,12 @@
  * buffer instead of two views per key.
  */
 
-import { EXTENDED_KEY_MARK, isIdempotencyRecordAt } from '../cluster/slot.js';
+import { isIdempotencyRecordAt } from '../cluster/slot.js';
 import { binaryOf } from '../commands/binary.js';
-import { hasCompactMark } from '../commands/compact-mark.js';
 import { valueTypes } from '../commands/key-view.js';
 import { isStoredKey } from '../commands/stored-key.js';
 import { CodecError, unknownField } from '../errors.js';
-import { SHORT_KEY_BYTES_MAX } from '../limits.js';
 import { isUniqueRecord } from '../ops/idempotency.js';
-import { poolOfRecordAt, RecordPool } from '../ops/idempotency-pools.js';
 import { tagsError } from '../ops/key.js';
 import type { KeySpan } from '../ops/key-span.js';
 import { createReader, createWriter } from '../wire/wire.js';
@@ -60,17 +57,13 @@ interface KeyRecency {
 }
 
 const KEY_FRAMING_BYTES = 48;
-/**
- * The protobuf tag of a flag that is set if the chunk has a key that only Redis commands can
- * create: a collection or an extended key.
- */
+/** The protobuf tag of a flag without effect, which stored entries may have. */
 const COMMANDS_TAG = 0x20;
 const RECENCY_TAG = 0x2a;
 const noRanks: readonly number[] = [];
 
 export class MovedKeysWriter {
   readonly #writer: ReturnType<typeof createWriter>;
-  #needsCommands = false;
   /** When each key was last used, if the chunk is to carry ages. */
   readonly usedAtMs: number[] = [];
   count = 0;
@@ -85,7 +78,6 @@ export class MovedKeysWriter {
 
   gone({ bytes, keyStart, keyEnd }: KeySpan): void {
     this.#writer.bytesAlways(1, bytes.subarray(keyStart, keyEnd));
-    this.#needsCommands ||= bytes[keyStart] === EXTENDED_KEY_MARK;
     this.count++;
   }
 
@@ -105,7 +97,6 @@ export class MovedKeysWriter {
     writer.bool(10, key.isEdit);
     writer.packed(11, key.deleted);
     writer.end();
-    this.#needsCommands ||= key.type !== 0 || bytes[keyStart] === EXTENDED_KEY_MARK;
     this.count++;
   }
 
@@ -120,67 +111,19 @@ export class MovedKeysWriter {
 
   finish(nowMs: number, reordered?: readonly KeySpan[]): Uint8Array {
     this.#writer.uint(3, nowMs);
-    this.#writer.bool(COMMANDS_TAG >>> 3, this.#needsCommands);
     const agesMs = this.usedAtMs.map((atMs) => Math.max(0, Math.round(nowMs - atMs)));
     if (agesMs.length > 0 || reordered) this.#writeRecency({ agesMs, reordered: reordered ?? [] });
     return this.#writer.finish();
   }
 }
 
-/**
- * Whether the chunk has a key that only Redis commands can create (a collection or an extended
- * key). Does not decode the keys.
- */
-export function movesCommandKeys(bytes: Uint8Array): boolean {
-  return hasField(bytes, COMMANDS_TAG);
-}
-
-export function movesAges(bytes: Uint8Array): boolean {
-  return hasField(bytes, RECENCY_TAG);
-}
-
-function hasField(bytes: Uint8Array, wanted: number): boolean {
-  const reader = createReader(bytes);
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag === wanted) return true;
-    reader.skip(tag);
-  }
-  return false;
-}
-
-/** Whether the chunk has a collection in the compact layout. */
-export function movesCompactCollections(bytes: Uint8Array): boolean {
-  const isCompact = ({ type, valueEnd, valueStart }: MovedKey): boolean =>
-    type !== 0 && hasCompactMark(bytes, valueStart, valueEnd);
-  return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(isCompact);
-}
-
-export function movesIdempotencyRecords(bytes: Uint8Array): boolean {
-  if (!movesCommandKeys(bytes)) return false;
-  const { gone, keys } = decodeMovedKeys(bytes);
-  return [...gone, ...keys].some(({ keyStart }) => isIdempotencyRecordAt(bytes, keyStart));
-}
-
-export function movesPooledRecords(bytes: Uint8Array): boolean {
-  const isPooled = ({ keyStart, valueStart }: MovedKey): boolean =>
-    isIdempotencyRecordAt(bytes, keyStart) &&
-    poolOfRecordAt(bytes, valueStart) !== RecordPool.ALLOWANCE;
-  return decodeMovedKeys(bytes).keys.some(isPooled);
-}
-
+/** Whether the chunk has the idempotency record of a unique key. */
 export function movesUniqueRecords(bytes: Uint8Array): boolean {
-  // The marks follow the fingerprint, so the result need not be copied.
-  const isUnique = ({ keyStart, valueStart, valueEnd }: MovedKey): boolean =>
-    isIdempotencyRecordAt(bytes, keyStart) &&
-    isUniqueRecord(binaryOf(bytes, valueStart, Math.min(valueEnd, valueStart + 16)));
-  return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(isUnique);
-}
-
-/** Whether the chunk has a hash in the plain layout whose first element is the empty HASH_CLOCK. */
-export function movesFieldTtls(bytes: Uint8Array): boolean {
-  const hasClock = ({ type, valueEnd, valueStart }: MovedKey): boolean =>
-    valueTypes[type] === 'hash' && valueEnd > valueStart && bytes[valueStart] === 0;
-  return movesCommandKeys(bytes) && decodeMovedKeys(bytes).keys.some(hasClock);
+  return someKey(bytes, (fields) => {
+    if (fields.next() !== 0x0a || !isIdempotencyRecordAt(bytes, fields.start())) return false;
+    // The marks follow the fingerprint, so the result need not be copied.
+    return fields.next() === 0x12 && isUniqueRecord(binaryOf(fields.view().subarray(0, 16)));
+  });
 }
 
 /** Whether the chunk has a key whose tags pass the test. */
@@ -193,12 +136,6 @@ export function movesTags(bytes: Uint8Array, test: (tags: readonly string[]) => 
     }
     return test(tags);
   });
-}
-
-/** Whether the chunk sets a key that is longer than releases before LARGE_FORMAT can store. */
-export function movesLongKeys(bytes: Uint8Array): boolean {
-  const bytesMax = SHORT_KEY_BYTES_MAX + 2;
-  return someKey(bytes, (fields) => fields.next() === 0x0a && fields.view().length > bytesMax);
 }
 
 function someKey(bytes: Uint8Array, test: (fields: WireReader) => boolean): boolean {

@@ -23,8 +23,6 @@ export type Step = {
 };
 
 const numbers = ['by', 'initial', 'min', 'max'] as const;
-/** Minimum encoded size, with its tag, of a number that is negative or above 2^53 - 1. */
-const LARGE_NUMBER_BYTES = 9;
 
 /** Returns a validation error, or undefined if the arguments are valid. */
 export function stepError(step: IncrementInput): string | undefined {
@@ -42,8 +40,8 @@ function isCount(value: Count | undefined): boolean {
 
 /**
  * Whether the increment opts into 64-bit counters, by having an argument whose magnitude exceeds
- * 2^53 - 1. Other increments stay within safe integers, as in older releases, so that no client
- * receives a number that it would round.
+ * 2^53 - 1. Other increments stay within safe integers, so that no client receives a number that it
+ * would round.
  */
 export function isWide(step: IncrementInput): boolean {
   const { by = 0, initial = 0, max = 0, min = 0 } = step;
@@ -60,13 +58,6 @@ function minOf(step: IncrementInput): Count {
 
 function maxOf(step: IncrementInput): Count {
   return step.max ?? (isWide(step) ? COUNT_MAX : INTEGER_MAX);
-}
-
-/** Like `isWide`, for encoded arguments. */
-export function isWideStep(bytes: Uint8Array): boolean {
-  if (bytes.length < LARGE_NUMBER_BYTES) return false;
-  const step = decodeStep(bytes);
-  return step !== undefined && isWide(step);
 }
 
 /**

@@ -9,6 +9,7 @@ import { Code } from '../code.js';
 import { binaryOf } from '../commands/binary.js';
 import { CodecError } from '../errors.js';
 import { INTEGER_MAX, KEY_BYTES_MAX, TAGS_MAX } from '../limits.js';
+import { BASE_FORMAT } from '../log/feature-formats.js';
 import { isUtf8, textAt } from '../wire/utf8.js';
 import { type Cursor, readLength, readVarint } from '../wire/varint.js';
 import { DecodedOp } from './decoded-op.js';
@@ -35,8 +36,6 @@ const MALFORMED_TOKEN = 'malformed idempotency token';
 interface Layout {
   readonly kind: OpKind;
   readonly fields: number;
-  /** The fields that need a log format above 1; all fields if the op kind itself does. */
-  readonly newer: number;
 }
 
 /** Indexed by protobuf tag byte; undefined for op kinds unknown to this release. */
@@ -48,10 +47,7 @@ const layouts: readonly (Layout | undefined)[] = byTag(
 const queryLayout = layoutOf('query');
 
 function layoutOf(kind: OpKind): Layout {
-  const { takes, format } = opRule(kind);
-  const fields = bitsOf(takes) | bitOf(KEY_TAG);
-  const newer = bitsOf(takes.filter((field) => opFields[field].format !== undefined));
-  return { kind, fields, newer: format === undefined ? newer : fields };
+  return { kind, fields: bitsOf(opRule(kind).takes) | bitOf(KEY_TAG) };
 }
 
 const fieldNames: readonly (OpField | undefined)[] = byTag(
@@ -85,8 +81,8 @@ export class OpParser implements Cursor {
   readonly bytes: Uint8Array;
   pos = 0;
   rejection: OpRejection = { code: Code.UNSPECIFIED, message: '' };
-  /** The oldest log format that supports all ops parsed so far. */
-  format = 1;
+  /** The log format that the ops parsed so far need. */
+  format: number = BASE_FORMAT;
   /** Whether the batch holds reads. */
   isReading = false;
   readonly #valueBytesMax: number;
@@ -125,7 +121,7 @@ export class OpParser implements Cursor {
     return this.#readFields(op, layout, end) ? op : undefined;
   }
 
-  #readFields(op: DecodedOp, { fields, newer }: Layout, end: number): boolean {
+  #readFields(op: DecodedOp, { fields }: Layout, end: number): boolean {
     let left = fields;
     while (this.pos < end) {
       const tag = this.bytes[this.pos++]!;
@@ -143,7 +139,7 @@ export class OpParser implements Cursor {
     if (conflict !== undefined) return this.#fail(conflict);
     if (op.kind === 'transaction' && !this.#readSteps(op)) return false;
     if (op.kind === 'record' && op.idempotency === undefined) return this.#fail(MALFORMED_TOKEN);
-    if (((fields ^ left) & newer) !== 0) this.format = Math.max(this.format, formatOf(op));
+    this.format = Math.max(this.format, formatOf(op));
     return true;
   }
 

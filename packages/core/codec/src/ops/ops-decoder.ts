@@ -2,21 +2,14 @@ import { slotOfKey } from '../cluster/slot.js';
 import { Code } from '../code.js';
 import { countArguments } from '../commands/argument-count.js';
 import { CodecError } from '../errors.js';
-import {
-  argumentsMaxFor,
-  type DerivedLimits,
-  INTEGER_MAX,
-  LARGE_FORMAT,
-  SHORT_KEY_BYTES_MAX,
-  TAG_BYTES,
-} from '../limits.js';
+import { argumentsMaxFor, type DerivedLimits, INTEGER_MAX, TAG_BYTES } from '../limits.js';
 import { quoted } from '../text/quoted.js';
 import type { LoggedRejection } from '../types.js';
 import { readLength } from '../wire/varint.js';
 import type { DecodedOp } from './decoded-op.js';
-import { keyBytesOf, type OpRejection } from './key.js';
+import type { OpRejection } from './key.js';
 import { decodeTransaction, kindOfTag, OpParser } from './op-parser.js';
-import { COMMANDS_FORMAT, type OpsKind, opRule } from './ops.js';
+import { type OpsKind, opRule } from './ops.js';
 import { opWeight } from './transaction.js';
 
 const EXECUTE_TAG: number = opRule('execute').tag;
@@ -34,7 +27,7 @@ export type DecodedOps =
       readonly ops: readonly (DecodedOp | undefined)[];
       /** The rejected ops, in ascending order of index. */
       readonly rejections: readonly RejectedOp[];
-      /** The oldest log format that supports all of the ops. */
+      /** The log format that the ops need. */
       readonly format: number;
       /**
        * How much the ops count against the limit on ops per batch (the sum of their `opWeight`).
@@ -70,7 +63,6 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
   const rejections: RejectedOp[] = [];
   let weight = 0;
   let hasCommand = false;
-  let format = 1;
   for (let start = 0; start < end; ) {
     if (weight >= batchOpsMax) return tooLarge(`the batch has more than ${batchOpsMax} ops`);
     parser.pos = start;
@@ -84,7 +76,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
     const isLarge = length > limits.valueBytesMax && bytes[start] === TRANSACTION_TAG;
     const used = isLarge ? new OpParser(bytes, INTEGER_MAX, nodeId) : parser;
     const parsed = length > opBytesMax ? undefined : used.parse(start, start + length);
-    if (isLarge) format = Math.max(format, used.format);
+    if (isLarge) parser.format = Math.max(parser.format, used.format);
     const rejection = parsed && rejectionOf(parsed, limits);
     const op = rejection === undefined ? parsed : undefined;
     if (op === undefined) {
@@ -92,8 +84,6 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
         length > opBytesMax ? opTooLarge(length, limits) : (rejection ?? used.rejection);
       rejections.push({ index: ops.length, code: rejected.code, message: rejected.message });
     }
-    if (op !== undefined && length > SHORT_KEY_BYTES_MAX)
-      format = Math.max(format, formatOfKeys(op));
     ops.push(op);
     weight += op === undefined ? 1 : opWeight(op, hasCommand);
     hasCommand ||= kind === 'write' && length > 0 && bytes[start] === EXECUTE_TAG;
@@ -101,8 +91,7 @@ export function decodeOps(bytes: Uint8Array, options: DecodeOpsOptions): Decoded
   }
   if (weight > batchOpsMax) return tooLarge(`the batch counts as more than ${batchOpsMax} ops`);
   const isMixed = hasCommand && ops.some((op) => op !== undefined && op.kind !== 'execute');
-  format = Math.max(format, parser.format, isMixed ? COMMANDS_FORMAT : 0);
-  const decoded = { kind: 'ops', ops, rejections, format, weight } as const;
+  const decoded = { kind: 'ops', ops, rejections, format: parser.format, weight } as const;
   return isMixed ? { ...decoded, isMixed } : decoded;
 }
 
@@ -178,15 +167,6 @@ function transactionRejection(op: DecodedOp, valueBytesMax: number): OpRejection
   const keys = `routing key ${quoted(op.key)} is not in the slot of its key ${quoted(first.key)}`;
   const message = `the transaction's ${keys}: route a transaction by its first key`;
   return { code: Code.INVALID_ARGUMENT, message };
-}
-
-/** Returns the oldest log format that supports the length of the op's keys. */
-export function formatOfKeys(op: DecodedOp): number {
-  if (op.keyEnd - op.keyStart > SHORT_KEY_BYTES_MAX) return LARGE_FORMAT;
-  if (op.kind !== 'transaction') return 1;
-  const { conditions, ops, elseOps } = decodeTransaction(op);
-  const keys = [...conditions, ...ops, ...elseOps];
-  return keys.some(({ key }) => keyBytesOf(key) > SHORT_KEY_BYTES_MAX) ? LARGE_FORMAT : 1;
 }
 
 function parseWrite(parser: OpParser, start: number, end: number, index: number): DecodedOp {

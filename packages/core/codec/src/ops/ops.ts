@@ -7,11 +7,11 @@
 import { Code } from '../code.js';
 import type { Bytes } from '../commands/binary.js';
 import type { CommandRequest, QueryResult } from '../commands/request.js';
-import { FeatureFormat } from '../log/feature-formats.js';
+import { BASE_FORMAT, FeatureFormat } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
 import { hasTokenFlag, MUST_BIND, UNIQUE } from './idempotency-flags.js';
-import { decodeStep, type IncrementInput, isWideStep } from './increment.js';
-import { exceedsOldTagLimits, needsRoomForStalePeriod } from './key.js';
+import { decodeStep, type IncrementInput } from './increment.js';
+import { needsRoomForStalePeriod } from './key.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
 import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 
@@ -71,39 +71,7 @@ interface FieldRule {
   readonly tag: number;
   /** The field's name in the .proto file and in error messages. */
   readonly name: string;
-  /** The log format that added the field (default 1). */
-  readonly format?: number;
 }
-
-/** The log format that added conditional writes and their cached CONDITION_FAILED responses. */
-export const CONDITIONS_FORMAT = 8;
-
-/** The format that added increments and their cached responses. */
-export const INCREMENT_FORMAT = 9;
-
-/** The format that added invalidation tags to log entries and snapshots. */
-export const TAGS_FORMAT = 11;
-
-/** The format that added transactions and their cached responses. */
-export const TRANSACTION_FORMAT = 11;
-
-/** The format that added writes that return the previous value, and their cached responses. */
-export const PREVIOUS_FORMAT = 12;
-
-/** The format that added the `clearing` flag of deletes. */
-const CLEARING_FORMAT = 13;
-
-/** The format that added 64-bit increments and their cached responses. */
-export const WIDE_COUNTS_FORMAT = 14;
-
-/** The format that added locks to sets, snapshots and slot migrations. */
-export const LOCKS_FORMAT = 15;
-
-/**
- * The log format that added Redis commands, collections, and keys that are binary or outside
- * database 0 (extended keys).
- */
-export const COMMANDS_FORMAT = 16;
 
 /** Protobuf tag byte of the key field, the same in every op. */
 export const KEY_TAG = 0x0a;
@@ -111,16 +79,16 @@ export const opFields: { readonly [Field in OpField]: FieldRule } = {
   value: { tag: 0x12, name: 'value' },
   ttlMs: { tag: 0x18, name: 'ttl_ms' },
   keepTtl: { tag: 0x20, name: 'keep_ttl' },
-  noTtl: { tag: 0x28, name: 'no_ttl', format: 4 },
-  ifAbsent: { tag: 0x30, name: 'if_absent', format: CONDITIONS_FORMAT },
-  ifPresent: { tag: 0x38, name: 'if_present', format: CONDITIONS_FORMAT },
-  ifRevision: { tag: 0x40, name: 'if_revision', format: CONDITIONS_FORMAT },
-  returnPrevious: { tag: 0x48, name: 'return_previous', format: PREVIOUS_FORMAT },
-  clearing: { tag: 0x50, name: 'clearing', format: CLEARING_FORMAT },
-  lock: { tag: 0x58, name: 'lock', format: LOCKS_FORMAT },
-  tags: { tag: 0x62, name: 'tags', format: TAGS_FORMAT },
-  idempotency: { tag: 0x6a, name: 'idempotency', format: FeatureFormat.idempotency },
-  loadToken: { tag: 0x72, name: 'load_token', format: FeatureFormat.loadTokens },
+  noTtl: { tag: 0x28, name: 'no_ttl' },
+  ifAbsent: { tag: 0x30, name: 'if_absent' },
+  ifPresent: { tag: 0x38, name: 'if_present' },
+  ifRevision: { tag: 0x40, name: 'if_revision' },
+  returnPrevious: { tag: 0x48, name: 'return_previous' },
+  clearing: { tag: 0x50, name: 'clearing' },
+  lock: { tag: 0x58, name: 'lock' },
+  tags: { tag: 0x62, name: 'tags' },
+  idempotency: { tag: 0x6a, name: 'idempotency' },
+  loadToken: { tag: 0x72, name: 'load_token' },
   cacheRead: { tag: 0x7a, name: 'cache_read' },
 };
 
@@ -130,11 +98,6 @@ export interface OpRule {
   readonly does: OpsKind;
   /** The fields that the op accepts in addition to its key, in field number order. */
   readonly takes: readonly OpField[];
-  /**
-   * The log format that added the op (default 1). The leader rejects the op while any member
-   * supports only older formats.
-   */
-  readonly format?: number;
   /** The write has no effect on a missing key and returns NOT_FOUND. */
   readonly needsKey?: true;
   /** The op requires either `ttlMs` or `noTtl`. */
@@ -184,7 +147,6 @@ const opRules: {
   touch: {
     tag: 0x2a,
     does: 'write',
-    format: 5,
     takes: ['ttlMs', 'noTtl', 'idempotency'],
     needsKey: true,
     needsTtl: true,
@@ -194,7 +156,6 @@ const opRules: {
   getAndTouch: {
     tag: 0x42,
     does: 'write',
-    format: PREVIOUS_FORMAT,
     takes: ['ttlMs', 'noTtl', 'idempotency'],
     needsKey: true,
     needsTtl: true,
@@ -202,37 +163,18 @@ const opRules: {
   increment: {
     tag: 0x3a,
     does: 'write',
-    format: INCREMENT_FORMAT,
     takes: ['value', 'ttlMs', 'noTtl', 'idempotency'],
     isCount: true,
     isStep: true,
   },
   // The op's key is the transaction's first key, and its value is an encoded `Transaction`.
-  transaction: {
-    tag: 0x6a,
-    does: 'write',
-    format: TRANSACTION_FORMAT,
-    takes: ['value', 'idempotency'],
-  },
+  transaction: { tag: 0x6a, does: 'write', takes: ['value', 'idempotency'] },
   // The op's key is the tag to invalidate.
-  invalidateTag: { tag: 0x62, does: 'write', format: TAGS_FORMAT, takes: [], isForAll: true },
-  execute: {
-    tag: 0x7a,
-    does: 'write',
-    format: COMMANDS_FORMAT,
-    takes: ['value'],
-    isRouted: true,
-    isEvaluated: true,
-  },
+  invalidateTag: { tag: 0x62, does: 'write', takes: [], isForAll: true },
+  execute: { tag: 0x7a, does: 'write', takes: ['value'], isRouted: true, isEvaluated: true },
   // Stores its value as the result in its token's record. If that record exists, the op instead
   // returns it as the previous value of a failed condition. The result is encoded as a reply.
-  record: {
-    tag: 0x82,
-    does: 'write',
-    format: FeatureFormat.leanRecords,
-    takes: ['value', 'idempotency'],
-    isRouted: true,
-  },
+  record: { tag: 0x82, does: 'write', takes: ['value', 'idempotency'], isRouted: true },
   get: { tag: 0x1a, does: 'read', takes: ['cacheRead'], isUse: true, isStep: true },
   has: { tag: 0x22, does: 'read', takes: ['cacheRead'] },
   ttl: { tag: 0x4a, does: 'read', takes: [] },
@@ -260,8 +202,8 @@ export function isWrite(kind: OpKind): kind is WriteKind {
 }
 
 /**
- * Returns the oldest log format that supports the op and the fields it sets. Ops nested in a
- * transaction are not included.
+ * Returns the log format that the op and its fields need. The leader rejects the op while a member
+ * lacks that format. Ops nested in a transaction are not included.
  */
 export function formatOf(op: Op): number {
   if (op.kind === 'record' || hasTokenFlag(op.idempotency, UNIQUE)) {
@@ -269,15 +211,7 @@ export function formatOf(op: Op): number {
   }
   if (needsRoomForStalePeriod(op.tags)) return FeatureFormat.lateTags;
   if (op.loadToken !== undefined) return FeatureFormat.loadTokens;
-  if (hasTokenFlag(op.idempotency, MUST_BIND)) return FeatureFormat.requiredBindings;
-  if (op.idempotency !== undefined) return FeatureFormat.idempotency;
-  if (exceedsOldTagLimits(op.tags)) return FeatureFormat.manyTags;
-  if (op.kind === 'increment' && isWideStep(op.value)) return WIDE_COUNTS_FORMAT;
-  const { takes, format = 1 } = opRules[op.kind] as OpRule;
-  return takes.reduce((oldest, field) => {
-    const { format: since = 1 } = opFields[field];
-    return since > oldest && isSet(op, field) ? since : oldest;
-  }, format);
+  return hasTokenFlag(op.idempotency, MUST_BIND) ? FeatureFormat.requiredBindings : BASE_FORMAT;
 }
 
 /** Returns an error if the op's fields are invalid in combination, otherwise undefined. */
@@ -294,18 +228,6 @@ export function conflictIn(op: Op): string | undefined {
   const specifiesTtl = ttlMs > 0 || keepTtl || noTtl;
   return !specifiesTtl && opRule(kind).needsTtl ? `${kind} needs ttl_ms or no_ttl` : undefined;
 }
-
-function isSet(op: Op, field: OpField): boolean {
-  return field === 'value' || field === 'tags' ? op[field].length > 0 : Boolean(op[field]);
-}
-
-/** The newest log format that any op requires. */
-export const opsFormat: number = Math.max(
-  FeatureFormat.manyTags,
-  ...[...Object.values<OpRule>(opRules), ...Object.values(opFields)].map(
-    ({ format = 1 }) => format,
-  ),
-);
 
 const noValue: Uint8Array = new Uint8Array(0);
 export const noTags: readonly string[] = Object.freeze([]);

@@ -4,6 +4,7 @@ import { Buffer } from 'node:buffer';
 import { decodeEntry, encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import {
+  BASE_FORMAT,
   changeableSettings,
   FORMAT_VERSION,
   formatVersionOf,
@@ -62,12 +63,8 @@ describe('the settings table', () => {
     }
   });
 
-  it('gives an entry the oldest format that supports the change', () => {
-    const formatOf = (specified: SettingsChanges): number =>
-      formatVersionOf({ kind: 'changeSettings', changes: specified, revision: 0 });
-    expect([formatOf({}), formatOf({ entriesMax: 1 }), formatOf(changes)]).toEqual([1, 1, 1]);
-    expect(formatOf({ entriesMax: 1, defaultTtlMs: 0 })).toBe(3);
-    expect(formatOf({ reads: 'lease' })).toBe(6);
+  it('gives a change of old settings the base format', () => {
+    expect(formatVersionOf({ kind: 'changeSettings', changes, revision: 0 })).toBe(BASE_FORMAT);
   });
 
   it('rejects an unknown choice', () => {

@@ -8,9 +8,7 @@ import {
   decodeStep,
   decodeStepArguments,
   encodeStep,
-  formatOf,
   isWide,
-  opFor,
   stepError,
 } from '@cashe/codec';
 import { Step } from '@cashe/proto';
@@ -60,7 +58,6 @@ describe('increment arguments', () => {
         const [min, max] = isWide ? [COUNT_MIN, COUNT_MAX] : [-most, most];
         const bytes = encodeStep({ by, initial });
         expect(decodeStep(bytes)).toEqual({ by, initial, min, max, renewTtl: false });
-        expect(formatOf(opFor.increment('k', { by, initial }))).toBe(isWide ? 14 : 9);
       }),
     );
     expect(decodeStep(encodeStep({ max: COUNT_MAX }))).toMatchObject({ min: COUNT_MIN, by: 1 });

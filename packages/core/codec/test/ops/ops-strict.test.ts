@@ -1,11 +1,13 @@
 // What the strict decoder rejects, and whether it rejects the op or the whole batch.
 import {
+  BASE_FORMAT,
   Code,
   CodecError,
   codeName,
   decodeOps,
   decodeOpsForApply,
   deriveLimits,
+  FeatureFormat,
   type OpsKind,
   VALUE_BYTES_MAX_MIN,
 } from '@cashe/codec';
@@ -217,12 +219,11 @@ describe('the log format that a batch needs', () => {
     const decoded = decodeOps(writeBatchOf(...ops), { kind: 'write', limits });
     return decoded.kind === 'ops' ? decoded.format : undefined;
   };
-  const noTtl = numberField(5, 1);
+  const loadToken = textField(14, 'token');
 
-  it('is the oldest that supports all of its ops', () => {
-    expect(formatWith(goodSet, goodDelete)).toBe(1);
-    expect(formatWith(goodSet, set(key, noTtl), goodDelete)).toBe(4);
-    expect(formatWith(set(key, noTtl), touch(key, numberField(3, 5)), goodSet)).toBe(5);
+  it('is the base format unless an op needs a newer one', () => {
+    expect(formatWith(goodSet, touch(key, numberField(3, 5)), goodDelete)).toBe(BASE_FORMAT);
+    expect(formatWith(goodSet, set(key, loadToken), goodDelete)).toBe(FeatureFormat.loadTokens);
   });
 
   it('is 24 for a record op and a unique token', () => {
@@ -230,10 +231,8 @@ describe('the log format that a batch needs', () => {
     expect(ops.map((op) => formatWith(op) === 24)).toEqual([true, true, false]);
   });
 
-  it('is not raised by rejected ops or unset fields', () => {
-    expect(formatWith(goodSet, set(noTtl))).toBe(1);
-    expect(formatWith(goodSet, touch(key))).toBe(1);
-    expect(formatWith(set(key, numberField(5, 0)))).toBe(1);
+  it('is not raised by rejected ops', () => {
+    expect(formatWith(goodSet, set(loadToken))).toBe(BASE_FORMAT);
   });
 
   it('is unknown for newer ops, whose error names the older node', () => {

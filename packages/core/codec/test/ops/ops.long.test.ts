@@ -4,6 +4,7 @@ import {
   type DecodedOp,
   decodeOps,
   decodeOpsForApply,
+  decodeTransaction,
   deriveLimits,
   encodedOpBytes,
   type Op,
@@ -12,11 +13,11 @@ import {
   opKinds,
   opRule,
   opWith,
-  WIDE_COUNTS_FORMAT,
 } from '@cashe/codec';
 import { Op as GeneratedOp } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
+import { decodeStep, isWide } from '../../src/ops/increment.js';
 import { damage, readOp, writeOp } from '../support/arbitraries.js';
 import { generatedOp, generatedOpBytes } from '../support/generated.js';
 import { holds } from '../support/holds.js';
@@ -122,6 +123,13 @@ function meant({ kind }: GeneratedOp): unknown {
   return [kind?.$case, Object.fromEntries(specified)];
 }
 
+function hasWideCounts(op: DecodedOp | undefined): boolean {
+  if (op?.kind === 'increment') return isWide(decodeStep(op.value)!);
+  if (op?.kind !== 'transaction') return false;
+  const { ops, elseOps } = decodeTransaction(op);
+  return [...ops, ...elseOps].some(hasWideCounts);
+}
+
 describe('a corrupt batch that still decodes', () => {
   // Anything that the strict decoder accepts must mean the same to every other decoder.
   it('is read identically by generated code and apply', () => {
@@ -137,7 +145,7 @@ describe('a corrupt batch that still decodes', () => {
           const isRejected = found.rejections.some((rejection) => rejection.index === index);
           expect(op === undefined).toBe(isRejected);
           // Generated code cannot represent 64-bit counters.
-          if (op === undefined || found.format >= WIDE_COUNTS_FORMAT) return;
+          if (op === undefined || hasWideCounts(op)) return;
           expect(meant(GeneratedOp.decode(frames[index]!))).toEqual(meant(generatedOp(op)));
         });
         const { ops, rejections } = found;

@@ -30,7 +30,7 @@ type StoreQuery =
   | 'isWithinLimits'
   | 'keyView'
   | 'revision'
-  | 'roundFormat'
+  | 'loggedFormat'
   | 'settings'
   | 'settingsRevision'
   | 'slots'

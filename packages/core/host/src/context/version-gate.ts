@@ -12,14 +12,12 @@ import {
   FeatureFormat,
   FORMAT_VERSION,
   formatOf,
-  formatOfKeys,
   isWildcardTag,
-  TAGS_FORMAT,
   UPGRADE_FIRST,
 } from '@cashe/codec';
 import type { NodeRecord, StateMachine } from '@cashe/store';
 
-type Shard = Pick<StateMachine, 'roundFormat'>;
+type Shard = Pick<StateMachine, 'loggedFormat'>;
 
 /** The decoded ops of a batch. */
 type Ops = Omit<Extract<DecodedOps, { kind: 'ops' }>, 'kind'>;
@@ -36,9 +34,9 @@ export function upgradeFirst({ nodeId }: NodeRecord): string {
 export function outdatedForShard(
   nodes: readonly NodeRecord[],
   format: number,
-  { roundFormat = 1 }: Shard,
+  { loggedFormat }: Shard,
 ): NodeRecord | undefined {
-  const isLogged = format === FeatureFormat.wildcardTags && roundFormat >= format;
+  const isLogged = format === FeatureFormat.wildcardTags && loggedFormat >= format;
   return isLogged ? undefined : olderThan(nodes, format);
 }
 
@@ -46,10 +44,10 @@ export function outdatedForShard(
 export function knownToAll<Batch extends Ops>(
   batch: Batch,
   nodes: readonly NodeRecord[],
-  shard: Shard = {},
+  shard: Shard,
 ): Batch {
   if (outdatedForShard(nodes, batch.format, shard) === undefined) {
-    return withWildcards(withRecordPools(batch), nodes, shard);
+    return withWildcards(batch, nodes, shard);
   }
   const rejections = [...batch.rejections];
   const ops = batch.ops.map((op, index) => {
@@ -60,19 +58,12 @@ export function knownToAll<Batch extends Ops>(
   });
   rejections.sort((a, b) => a.index - b.index);
   // The other ops must be applied as they would be without the rejected ones.
-  const format = Math.max(BASE_FORMAT, ...ops.map((op) => (op === undefined ? 1 : neededBy(op))));
+  const format = Math.max(...ops.map((op) => (op === undefined ? BASE_FORMAT : neededBy(op))));
   return withWildcards({ ...batch, ops, rejections, format }, nodes, shard);
 }
 
-/** The format of its entry tells `apply` whether a batch's records may exceed their allowance. */
-function withRecordPools<Batch extends Ops>(batch: Batch): Batch {
-  const format = FeatureFormat.recordPools;
-  if (batch.format !== FeatureFormat.idempotency) return batch;
-  return batch.ops.some((op) => op?.idempotency !== undefined) ? { ...batch, format } : batch;
-}
-
 /**
- * The format of its entry also tells `apply` whether an invalidation reaches wildcard tags, and
+ * The format of its entry tells `apply` whether an invalidation reaches wildcard tags, and also
  * tells later leaders that a stored key relies on that.
  */
 function withWildcards<Batch extends Ops>(
@@ -81,23 +72,23 @@ function withWildcards<Batch extends Ops>(
   shard: Shard,
 ): Batch {
   const format = FeatureFormat.wildcardTags;
-  if (batch.format < TAGS_FORMAT || batch.format >= format) return batch;
-  if (outdatedForShard(nodes, format, shard) !== undefined) return batch;
-  return batch.ops.some(usesWildcards) ? { ...batch, format } : batch;
+  if (batch.format >= format || !batch.ops.some(usesWildcards)) return batch;
+  return outdatedForShard(nodes, format, shard) === undefined ? { ...batch, format } : batch;
 }
 
 function usesWildcards(op: DecodedOp | undefined): boolean {
   if (op === undefined) return false;
-  if (op.kind !== 'transaction') return op.kind === 'invalidateTag' || op.tags.some(isWildcardTag);
+  if (op.kind === 'invalidateTag') return true;
+  if (op.kind !== 'transaction') return op.tags.length > 0 && op.tags.some(isWildcardTag);
   const { ops, elseOps } = decodeTransaction(op);
   return ops.some(usesWildcards) || elseOps.some(usesWildcards);
 }
 
 /** The format version that an op needs, including the ops nested in a transaction. */
 function neededBy(op: DecodedOp): number {
-  if (op.kind !== 'transaction') return Math.max(formatOf(op), formatOfKeys(op));
+  if (op.kind !== 'transaction') return formatOf(op);
   const { ops, elseOps } = decodeTransaction(op);
-  return Math.max(formatOfKeys(op), ...[op, ...ops, ...elseOps].map(formatOf));
+  return Math.max(...[op, ...ops, ...elseOps].map(formatOf));
 }
 
 /** Returns a member that cannot apply the format. */

@@ -4,13 +4,11 @@
  */
 import {
   batchBytes,
-  COMMANDS_FORMAT,
   Code,
   type ControlOp,
   type DecodedOp,
   type DecodedOps,
   decodeOps,
-  FeatureFormat,
   groupOfSlot,
   isCoordinated,
   type OpsKind,
@@ -63,8 +61,7 @@ export function submitWrite(
     return;
   }
   const { ops, rejections, format, weight, isMixed = false } = decoded;
-  const isEvaluated =
-    isMixed || (format >= COMMANDS_FORMAT && ops.some((op) => op?.kind === 'execute'));
+  const isEvaluated = isMixed || ops.some((op) => op?.kind === 'execute');
   if (isMixed && ops.some((op) => op && isCoordinated(op))) {
     const message = 'commands across shards cannot share a write batch with other ops';
     done(rejectedWrite({ batch }, Code.INVALID_ARGUMENT, message));
@@ -86,14 +83,12 @@ export function submitWrite(
   }
   const crc = context.crc32(batch.ops);
   const deadlineMs = context.nowMs + batch.remainingMs;
-  // `knownToAll` lowers the format again while a member is too old for it.
-  const checksTtls = !isEvaluated && replica.store.settings().eviction === 'volatile-lru';
   const write: QueuedWrite = {
     batch,
     origin,
     ops,
     rejections,
-    format: checksTtls ? Math.max(format, FeatureFormat.checkedTtls) : format,
+    format,
     weight,
     isEvaluated,
     isMixed,

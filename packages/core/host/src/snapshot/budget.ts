@@ -29,7 +29,7 @@ export function snapshotBudget(
   const keptBytes = Math.max(KEPT_BYTES_MIN, store.settings().bytesMax * KEPT_PART);
   const bytesMax = Math.min(config.snapshotTriggerBytes, keptBytes);
   const earlyAboveBytes = bytesMax * EARLY_PART;
-  // The snapshot of a small shard then needs no newer format than its keys do.
+  // A small shard has too few old versions to write any early.
   if (store.stats().bytes <= earlyAboveBytes) return { ...unlimited, bytesMax };
   return { bytesMax, earlyAboveBytes };
 }

@@ -4,7 +4,7 @@
  * logs it as a batch with the same sequence number and CRC, of which no op has run. See
  * docs/internals/requests.md#overload.
  */
-import { COMMANDS_FORMAT, Code } from '@cashe/codec';
+import { BASE_FORMAT, Code } from '@cashe/codec';
 import type { QueuedWrite } from './queued-write.js';
 
 const noBytes: Uint8Array = new Uint8Array(0);
@@ -57,7 +57,7 @@ function placeholderFor(write: QueuedWrite, firstNeeded: number): QueuedWrite {
     batch,
     ops: write.ops.map(() => undefined),
     rejections,
-    format: COMMANDS_FORMAT,
+    format: BASE_FORMAT,
     weight: 0,
     isEvaluated: true,
     isPlaceholder: true,

@@ -6,7 +6,7 @@ export interface QueuedWrite {
   readonly origin: Origin;
   readonly ops: readonly (DecodedOp | undefined)[];
   readonly rejections: readonly (LoggedRejection & { readonly message: string })[];
-  /** The lowest log format version that supports all the ops. */
+  /** The log format that the ops need. */
   readonly format: number;
   /** The batch's cost in ops, counted against `entryOpsMax`. */
   readonly weight: number;

@@ -22,7 +22,6 @@ import {
   type AppliedEntry,
   type BatchResponse,
   type DecodedEntry,
-  formatOfHints,
   type Usage,
   withAdvice,
 } from '@cashe/store';
@@ -522,7 +521,6 @@ function buildEntry(
     header: {
       formatVersion: Math.max(
         formatVersionOf(control?.control),
-        formatOfHints(stamp.recencyHints),
         ...writes.map((write) => write.format),
       ),
       clusterTimeMs: stamp.clusterTimeMs,

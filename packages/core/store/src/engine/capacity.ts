@@ -39,7 +39,7 @@ export class Capacity {
   reservedBytes = 0;
   /**
    * Whether `volatile-lru` spares the keys with a TTL while they take at most half as much as the
-   * consumers' reserve. The first commands that are logged in `FeatureFormat.ttlShare` turn it on.
+   * consumers' reserve. A shard's first commands in `FeatureFormat.ttlShare` or later turn it on.
    *
    * The share holds even beyond the limit, so that counters, login sessions and workers' records
    * survive beside a full queue. Key-value ops that write only keys with a TTL may exceed the limit

@@ -10,13 +10,11 @@ import {
   binaryOfText,
   bytesOfBinary,
   type ChangeKind,
-  COMMANDS_FORMAT,
   Code,
   EXTENDED_KEY_MARK,
   IDEMPOTENCY_PREFIX_BYTES,
   KEY_BYTES_MAX,
   type KeySpan,
-  LARGE_FORMAT,
   type Settings,
   wildcardsOf,
   writeBinary,
@@ -181,17 +179,6 @@ export class Engine {
 
   get sum(): DigestSum {
     return this.digests.sum;
-  }
-
-  /** The oldest snapshot format that can hold the current records. */
-  get format(): number {
-    if (this.idempotency.count > 0) return this.idempotency.format;
-    return Math.max(
-      this.pages.hasLongKeys ? LARGE_FORMAT : 1,
-      this.records.kindCount > 0 || this.databases.isFlushing ? COMMANDS_FORMAT : 1,
-      this.tags.format,
-      this.locks.format,
-    );
   }
 
   get hasTtls(): boolean {

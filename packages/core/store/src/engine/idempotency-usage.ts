@@ -6,7 +6,6 @@ import {
   type Bytes,
   binaryOf,
   countsAsData,
-  FeatureFormat,
   IDEMPOTENCY_PREFIX_BYTES,
   idempotencyCharge,
   idempotencyOwner,
@@ -42,11 +41,6 @@ export class IdempotencyUsage {
     this.#allowanceBytes = Math.max(share.sessionBytesMax, share.bytesMax / 16);
     this.#shareBytes = share.bytesMax;
     this.#nodeBytes = node.bytesMax;
-  }
-
-  get format(): number {
-    const hasOverflow = this.bytes > this.#pools[ALLOWANCE]!.bytes;
-    return hasOverflow ? FeatureFormat.recordPools : FeatureFormat.idempotency;
   }
 
   /** How near the shard is to rejecting some kind of result, from 0 to 1. */

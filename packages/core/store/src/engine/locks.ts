@@ -4,7 +4,7 @@
  * which leaves room for other entries. Each holder may use only part of it, which leaves room for
  * other holders.
  */
-import { LOCKS_FORMAT, lockQuotaErrors } from '@cashe/codec';
+import { lockQuotaErrors } from '@cashe/codec';
 import { countedBytes } from '../record-bytes.js';
 import type { Capacity, LockUsage } from './capacity.js';
 import { renumberIn } from './record-map.js';
@@ -43,11 +43,6 @@ export class Locks {
 
   get size(): number {
     return this.byRecord.size;
-  }
-
-  /** The oldest snapshot format that can hold the current locks. */
-  get format(): number {
-    return this.size > 0 ? LOCKS_FORMAT : 1;
   }
 
   has(record: number): boolean {

@@ -15,7 +15,7 @@
  * place and pages are reused. A page has 2 MiB, the size of a huge page, and an item above about
  * 128 KiB gets its own. Compaction works in proportion to what writes free.
  */
-import { allocate, type KeySpan, SHORT_KEY_BYTES_MAX } from '@cashe/codec';
+import { allocate, type KeySpan } from '@cashe/codec';
 import type { Hash64 } from '../digest/hash.js';
 import { StateMachineError } from '../error.js';
 import { PAGE_BYTES, PageMemory } from './page-memory.js';
@@ -27,8 +27,6 @@ import { NONE, PAGE_NUMBER_MAX, type Records, Word } from './records.js';
  */
 export const SHARED_ITEM_BYTES_MAX: number = PAGE_BYTES / 16;
 const ITEM_HEADER_BYTES = 8;
-/** With the prefix of an extended key. */
-const SHORT_STORED_KEY_BYTES_MAX: number = SHORT_KEY_BYTES_MAX + 2;
 /** The header's second word holds the key's length in this many bits, and then the value's. */
 const KEY_LENGTH_BITS = 15;
 const KEY_LENGTH_MASK: number = (1 << KEY_LENGTH_BITS) - 1;
@@ -88,8 +86,6 @@ export class Pages {
   allocated = 0;
   /** Bytes of the items that only pre-images hold. */
   keptBytes = 0;
-  /** Whether any key so far has needed LARGE_FORMAT. */
-  hasLongKeys = false;
   private readonly records: Records;
   private readonly memory: PageMemory;
   /** Indexed by page number; 0 means no page. */
@@ -128,7 +124,6 @@ export class Pages {
     const page = old ?? this.reserve(record, size);
     const at = old === undefined ? (page.used - size) >>> 2 : this.records.offsetOf(record);
     const { words } = page;
-    if (keyEnd - keyStart > SHORT_STORED_KEY_BYTES_MAX) this.hasLongKeys = true;
     words[at] = record;
     words[at + 1] = lengthsOf(keyEnd - keyStart, valueBytes);
     const source = bytes === this.source ? this.sourceView : this.viewOf(bytes);

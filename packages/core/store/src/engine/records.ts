@@ -97,8 +97,6 @@ export class Records {
    * False as long as no record has been a collection or had an extended key (see `storedKeyOf`).
    */
   hasKinds = false;
-  /** Records in use that are collections or have an extended key (see `storedKeyOf`). */
-  kindCount = 0;
   private readonly words: Int32Array[] = [];
   /** Each record's TTL id. A chunk's array is allocated on first use. */
   private readonly ttlTable: (Int32Array | undefined)[] = [];
@@ -323,7 +321,6 @@ export class Records {
       this.arePlain = false;
       this.hasKinds = true;
     }
-    this.kindCount += Math.sign(kind) - Math.sign(chunk[record & CHUNK_MASK]!);
     chunk[record & CHUNK_MASK] = kind;
   }
 

@@ -8,16 +8,7 @@
  *
  * Tags are stored like keys, in records, pages and a hash index of their own.
  */
-import {
-  chargeOfTags,
-  exceedsOldTagLimits,
-  FeatureFormat,
-  needsRoomForStalePeriod,
-  TAG_LINK_BYTES,
-  TAG_OVERHEAD_BYTES,
-  TAGS_FORMAT,
-  weightOfTags,
-} from '@cashe/codec';
+import { chargeOfTags, TAG_LINK_BYTES, TAG_OVERHEAD_BYTES, weightOfTags } from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import type { Capacity } from './capacity.js';
@@ -55,8 +46,6 @@ export class Tags {
   readonly sum: DigestSum = new DigestSum();
   /** Grows whenever a record loses many tags, by the further keys that it counts as. */
   releasedWeight = 0;
-  /** The newest format that the number or size of any record's tags has needed so far, or 0. */
-  private limitsFormat = 0;
   private readonly records: Records;
   private readonly capacity: Capacity;
   private readonly seed: number;
@@ -78,12 +67,6 @@ export class Tags {
     this.records = records;
     this.capacity = capacity;
     this.seed = seed;
-  }
-
-  /** The oldest snapshot format that can hold the current tags. */
-  get format(): number {
-    if (this.limitsFormat > 0) return this.limitsFormat;
-    return this.tags !== undefined && this.tags.size > 0 ? TAGS_FORMAT : 1;
   }
 
   get areInvalid(): boolean {
@@ -140,8 +123,6 @@ export class Tags {
       return;
     }
     if (this.records.tagOf(record) !== NONE) this.release(record);
-    if (needsRoomForStalePeriod(names)) this.limitsFormat = FeatureFormat.lateTags;
-    else if (exceedsOldTagLimits(names)) this.limitsFormat ||= FeatureFormat.manyTags;
     // `add` prepends, so iterate backwards to preserve the order.
     for (let at = names.length - 1; at >= 0; at--) this.add(record, names[at]!);
   }

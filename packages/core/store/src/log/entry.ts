@@ -9,8 +9,8 @@
 
 import {
   allocate,
+  BASE_FORMAT,
   type BatchEnvelope,
-  COMMANDS_FORMAT,
   CodecError,
   type ControlOp,
   createReader,
@@ -20,13 +20,11 @@ import {
   type EntryPart,
   type EntryPayload,
   EXTENDED_KEY_MARK,
-  FeatureFormat,
   FORMAT_VERSION,
   fieldBytes,
   formatVersionOf,
   isStoredKey,
   type KeySpan,
-  LARGE_FORMAT,
   ownedBytes,
   RECENCY_HINTS_MAX,
   type SeenKey,
@@ -75,11 +73,6 @@ export function recencyHintBytesMax({ keyStart, keyEnd }: KeySpan): number {
 /** Returns an upper bound on the bytes that the key adds to a round's premises. */
 export function seenKeyBytesMax({ key }: SeenKey): number {
   return PREMISE_BYTES_MAX + key.length;
-}
-
-/** Returns the oldest log format in which an entry can list these recently read keys. */
-export function formatOfHints(hints: readonly KeySpan[]): number {
-  return hints.some(isExtended) ? COMMANDS_FORMAT : 1;
 }
 
 function isExtended({ bytes, keyStart, keyEnd }: KeySpan): boolean {
@@ -273,27 +266,24 @@ function readFormatVersion(reader: WireReader): number {
 function checkEntry({ header, batches, part }: EntryPayload): void {
   const { envelopes, recencyHints, control, formatVersion } = header;
   check(formatVersion >= 1 && formatVersion <= FORMAT_VERSION, 'a known format version');
-  check(formatVersion >= formatVersionOf(control), 'a format that supports the control op');
-  check(formatVersion >= formatOfHints(recencyHints), 'a format that supports extended keys');
+  // Stored entries may declare less than BASE_FORMAT.
+  const supported = Math.max(formatVersion, BASE_FORMAT);
+  check(supported >= formatVersionOf(control), 'a format that supports the control op');
   if (header.evaluatedAfter !== undefined) {
-    check(formatVersion >= COMMANDS_FORMAT, 'a format that supports Redis commands');
     check(
       control === undefined && !header.restartLeases,
       'no control op or TTL reset together with Redis commands',
     );
   }
   if (header.span !== undefined) {
-    check(formatVersion >= FeatureFormat.spans, 'a format that supports two-phase commit');
     const isAlone = control === undefined && batches.length === 0 && part === undefined;
     const fits = header.evaluatedAfter === undefined ? isAlone : header.span.kind === 'decision';
     check(fits, 'a step of two-phase commit to stand alone, or to decide in a round');
   }
   if (header.premises !== undefined) {
-    check(formatVersion >= FeatureFormat.earlyRounds, 'a format that supports early rounds');
     check(header.evaluatedAfter !== undefined, 'premises only in a round');
   }
   if (part !== undefined) {
-    check(formatVersion >= LARGE_FORMAT, 'a format that supports parts');
     check(control === undefined && batches.length === 0, 'no control op or batches with a part');
     const { offset, totalBytes, bytes } = part;
     check(bytes.length > 0 && offset + bytes.length <= totalBytes, 'a part within its entry');

@@ -2,7 +2,7 @@
  * An entry that is too large for one log entry is cut into consecutive parts. Replicas stage the
  * parts, and apply the entry at the last one. See docs/internals/requests.md#large-payloads.
  */
-import { allocate, type EntryPayload, LARGE_FORMAT, MESSAGE_BYTES_LIMIT } from '@cashe/codec';
+import { allocate, type EntryPayload, MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import { effectCountOf } from '../decoded-entry.js';
 import type { DecodedEntry } from '../types.js';
 import { encodeEntry, entryPieces } from './entry.js';
@@ -19,7 +19,7 @@ export function partsOf(whole: DecodedEntry, partBytes: number): Uint8Array[] {
   let offset = 0;
   for (const bytes of chunksOf(pieces, Math.min(partBytes, totalBytes))) {
     const header = {
-      formatVersion: Math.max(formatVersion, LARGE_FORMAT),
+      formatVersion,
       clusterTimeMs,
       restartLeases: restartLeases && offset + bytes.length === totalBytes,
       envelopes: [],

@@ -14,8 +14,8 @@ const SMALL_PART_MAX = 1 / 16;
 const FILLED_PART_MAX = 1 / 2;
 
 /**
- * Returns the size up to which a previous value is always cached. Clusters whose limit on values
- * predates LARGE_FORMAT cache all, as the older releases among their members do.
+ * Returns the size up to which a previous value is always cached. A cluster whose limit on values
+ * is at most WHOLE_VALUE_BYTES_MAX caches all, because stored logs must replay to the same state.
  */
 export function smallPreviousBytesMax(valueBytesMax: number, sessionBytesMax: number): number {
   if (valueBytesMax <= WHOLE_VALUE_BYTES_MAX) return Number.POSITIVE_INFINITY;

@@ -32,17 +32,7 @@
  * sessionsMax is lowered, each log entry evicts idle sessions until the limit is met. See
  * docs/internals/requests.md#exactly-once-writes.
  */
-import {
-  type BatchEnvelope,
-  CONDITIONS_FORMAT,
-  Code,
-  INCREMENT_FORMAT,
-  keyBytesOf,
-  PREVIOUS_FORMAT,
-  type Settings,
-  TRANSACTION_FORMAT,
-  WIDE_COUNTS_FORMAT,
-} from '@cashe/codec';
+import { type BatchEnvelope, Code, keyBytesOf, type Settings } from '@cashe/codec';
 import { CopyOnWriteList } from '../copy-on-write-list.js';
 import { DigestSum, type Hashed } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
@@ -60,15 +50,6 @@ export class SessionTable {
   readonly list: CopyOnWriteList<Session> = new CopyOnWriteList(0);
   private readonly sessions = new Map<number, Session>();
   settings: Settings;
-  /**
-   * Numbers of cached results that use each newer feature. They decide which format a snapshot
-   * needs.
-   */
-  private conditional = 0;
-  private counted = 0;
-  private wideCounts = 0;
-  private transactions = 0;
-  private previous = 0;
   /** Observes the sessions' memory use. It cannot affect replicated state. */
   private watcher: SessionWatcher | undefined = undefined;
   private readonly hash: Hash64 = new Hash64();
@@ -79,15 +60,6 @@ export class SessionTable {
 
   get size(): number {
     return this.sessions.size;
-  }
-
-  /** The oldest snapshot format that can hold the cached responses. */
-  get format(): number {
-    if (this.wideCounts > 0) return WIDE_COUNTS_FORMAT;
-    if (this.previous > 0) return PREVIOUS_FORMAT;
-    if (this.transactions > 0) return TRANSACTION_FORMAT;
-    if (this.counted > 0) return INCREMENT_FORMAT;
-    return this.conditional > 0 ? CONDITIONS_FORMAT : 1;
   }
 
   get(id: number): Session | undefined {
@@ -223,7 +195,6 @@ export class SessionTable {
     const { high, low } = this.hashBatch(session.id, sequence, crc, response);
     const batch = { crc, response, bytes, digestHigh: high, digestLow: low };
     session.batches.push(batch);
-    this.countFormatFeatures(response, 1);
     this.bytes += bytes;
     this.sum.add(termOf(batch));
   }
@@ -341,18 +312,7 @@ export class SessionTable {
 
   private dropBatch(batch: CachedBatch): void {
     this.bytes -= batch.bytes;
-    this.countFormatFeatures(batch.response, -1);
     this.sum.subtract(termOf(batch));
-  }
-
-  private countFormatFeatures({ exceptions }: BatchResponse, sign: 1 | -1): void {
-    for (const { code, counted, previous, result } of exceptions) {
-      if (result !== undefined) this.transactions += sign;
-      if (code === Code.CONDITION_FAILED) this.conditional += sign;
-      if (counted !== undefined) this.counted += sign;
-      if (typeof counted?.count === 'bigint') this.wideCounts += sign;
-      if (previous !== undefined) this.previous += sign;
-    }
   }
 
   private hashBatch(id: number, sequence: number, crc: number, response: BatchResponse): Hash64 {

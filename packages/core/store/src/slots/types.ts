@@ -85,7 +85,6 @@ export interface KeyWalkOptions {
   readonly isWanted: (slot: number) => boolean;
   /** List only the keys, without values, in order to delete them. */
   readonly keysOnly: boolean;
-  /** Needs `FeatureFormat.keyAges`. */
   readonly withAges?: boolean;
 }
 

@@ -10,11 +10,8 @@
  * - records (5) in LRU order, each large collection followed by runs of its elements (15). From
  *   format 18, a record that is marked as early comes anywhere before its turn.
  *
- * A snapshot declares the oldest format that can hold its contents: bans need format 2, zones and
- * cordons 10, tags and splits 11, 64-bit counters 14, locks 15, collections, extended keys and
- * pending flushes 16, and function libraries, staged parts and a value limit above 8 MiB 17.
- * The header's counts show whether it is complete, and the restored state must
- * match the header's digest. Any change here requires a new FORMAT_VERSION.
+ * The header's counts show whether a snapshot is complete, and the restored state must match the
+ * header's digest. Any change here requires a new FORMAT_VERSION.
  * See docs/internals/formats.md#on-disk-formats.
  *
  * The messages that are private to snapshots have no .proto definition, and are hand-written.

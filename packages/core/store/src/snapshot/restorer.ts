@@ -203,7 +203,7 @@ class SnapshotRestorer implements Restorer {
     }
     const store = new Store(genesis, this.pageMemory);
     const { accessTable, engine, sessions, settingsTable } = store;
-    store.keepRoundFormat(header.formatVersion);
+    store.loggedFormat = Math.max(store.loggedFormat, header.formatVersion);
     accessTable.revision = header.accessRevision;
     settingsTable.revision = header.settingsRevision;
     engine.nowMs = header.nowMs;

@@ -1,21 +1,12 @@
 import {
   type AccessPolicy,
   bytesOfBinary,
-  COMMANDS_FORMAT,
   createWriter,
   type EntryPayload,
   encodeLibraries,
-  FeatureFormat,
-  formatOfAccess,
-  formatOfGroups,
-  formatOfNodes,
-  formatOfValues,
-  LARGE_FORMAT,
-  LIBRARIES_FORMAT,
+  formatOfSettings,
   type LibraryTable,
-  SLOTS_FORMAT,
   settingsInUse,
-  WHOLE_VALUE_BYTES_MAX,
 } from '@cashe/codec';
 import { isResharded } from '../cluster/shards.js';
 import type { FrozenTree } from '../collections/frozen-trees.js';
@@ -58,7 +49,7 @@ interface ScanSource
   extends Pick<StoreParts, 'engine' | 'genesis' | 'sessions' | 'slots'>,
     Pick<StateMachine, 'access' | 'accessRevision' | 'settings' | 'settingsRevision'>,
     Pick<StateMachine, 'appliedIndex' | 'bannedIds' | 'groups' | 'nodes' | 'placement'> {
-  readonly roundFormat: number;
+  readonly loggedFormat: number;
   readonly staged: StagedEntry;
   readonly digests: StateDigests;
 }
@@ -119,7 +110,7 @@ export class SnapshotScan {
     this.parts = [...source.staged.parts];
     const { steps } = source.engine.spans;
     this.spans = steps.length === 0 ? undefined : encodeSteps(steps);
-    this.header = headerOf(source, earlyAboveBytes < Number.POSITIVE_INFINITY);
+    this.header = headerOf(source);
   }
 
   /** See `StateMachine.snapshotBytes`. */
@@ -226,34 +217,12 @@ export class SnapshotScan {
   }
 }
 
-function isInitial(source: ScanSource): boolean {
-  return source.slots.isInitial && !isResharded(source.groups());
-}
-
-function headerOf(source: ScanSource, mayWriteEarly: boolean): SnapshotHeader {
+function headerOf(source: ScanSource): SnapshotHeader {
   const { engine, genesis, sessions } = source;
   const { high, low } = source.digests.sum();
   const settings = source.settings();
   return {
-    // Declare the oldest sufficient format, so that nodes on an older release can read it too.
-    formatVersion: Math.max(
-      source.bannedIds().length > 0 ? 2 : 1,
-      formatOfValues(settingsInUse(settings), settings),
-      formatOfGroups(genesis.groupCount),
-      isInitial(source) ? 1 : SLOTS_FORMAT,
-      source.slots.state.grant === undefined ? 1 : COMMANDS_FORMAT,
-      (source.slots.state.reshard ?? source.groups().choice) ? FeatureFormat.merges : 1,
-      source.groups().split?.cancelId === undefined ? 1 : FeatureFormat.cancellations,
-      formatOfNodes(source.nodes()),
-      formatOfAccess(source.access()),
-      source.staged.parts.length > 0 ? LARGE_FORMAT : 1,
-      settings.valueBytesMax > WHOLE_VALUE_BYTES_MAX ? LARGE_FORMAT : 1,
-      sessions.format,
-      engine.format,
-      source.roundFormat,
-      mayWriteEarly ? FeatureFormat.earlyRecords : 1,
-      engine.libraries.table.version > 0 ? LIBRARIES_FORMAT : 1,
-    ),
+    formatVersion: Math.max(source.loggedFormat, formatOfSettings(settingsInUse(settings))),
     groupId: genesis.groupId,
     hashSeed: genesis.hashSeed,
     appliedIndex: source.appliedIndex,

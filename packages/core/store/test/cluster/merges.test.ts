@@ -1,5 +1,5 @@
 /** What merges add to the meta group's table and to a shard's slot state. */
-import { Code, FeatureFormat, formatVersionOf, SLOT_COUNT } from '@cashe/codec';
+import { Code, SLOT_COUNT } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { GroupTable } from '../../src/cluster/group-table.js';
@@ -86,7 +86,6 @@ describe('the table of groups', () => {
       choice,
       isAutomatic: true,
     };
-    expect(formatVersionOf(control)).toBe(FeatureFormat.merges);
     driver.control(control);
     expect(groups.state.moves).toHaveLength(1);
     const restored = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex);

@@ -1,5 +1,5 @@
 /** Group 0's membership table. */
-import { Code, type ControlOp, openPolicy } from '@cashe/codec';
+import { BASE_FORMAT, Code, type ControlOp, openPolicy } from '@cashe/codec';
 import { encodeEntry } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
 import { BANNED_MAX, createStore, NODES_MAX } from '../../src/index.js';
@@ -19,7 +19,7 @@ function add(nodeId: string, nodeUid: string, fields = {}): ControlOp {
     nodeUid,
     clientAddress: `${nodeId}:1`,
     raftAddress: `${nodeId}:2`,
-    formatVersionMax: 1,
+    formatVersionMax: BASE_FORMAT,
     zone: '',
     ...fields,
   };
@@ -56,14 +56,12 @@ describe('banned node ids', () => {
     expect(driver.machine.bannedIds()).toEqual([]);
   });
 
-  it('are in the digest and snapshots, whose format is unchanged without bans', () => {
+  it('are in the digest and snapshots', () => {
     const driver = new Driver({ entryBytes: 0 });
-    expect(formatOf(snapshotOf(driver.machine))).toBe(1);
     driver.control(bar('n1'));
     driver.control(bar('n2'));
     driver.control(bar('n2'));
     const bytes = snapshotOf(driver.machine);
-    expect(formatOf(bytes)).toBe(2);
     const copy = restore([bytes], 3);
     expect(copy.bannedIds()).toEqual(['n1', 'n2']);
     expect(copy.digest()).toEqual(driver.machine.digest());
@@ -84,14 +82,8 @@ describe('banned node ids', () => {
   });
 });
 
-/** Reads a snapshot's format version, the first field of its first message. */
-function formatOf(bytes: Buffer): number | undefined {
-  const start = 1 + (bytes[1]! >= 0x80 ? 2 : 1);
-  return bytes[start] === 0x08 ? bytes[start + 1] : undefined;
-}
-
 describe('a node’s zone and cordon', () => {
-  const hasZone = add('n1', 'u1', { zone: 'west', formatVersionMax: 10 });
+  const hasZone = add('n1', 'u1', { zone: 'west' });
 
   it('change only when specified, and can be cleared', () => {
     const driver = new Driver();
@@ -113,19 +105,18 @@ describe('a node’s zone and cordon', () => {
     const digests = [update('u1'), update('u1', { cordoned: true }), update('u1', { zone: 'a' })];
     const found = digests.map((control) => {
       const driver = new Driver({ entryBytes: 0 });
-      driver.control(add('n1', 'u1', { formatVersionMax: 10 }));
+      driver.entry({ formatVersion: 1, control: add('n1', 'u1', { formatVersionMax: 10 }) });
       driver.control(control);
       const bytes = snapshotOf(driver.machine);
       const copy = restore([bytes], 2);
       expect(copy.nodes()).toEqual(driver.machine.nodes());
       expect(copy.digest()).toEqual(driver.machine.digest());
       const { high, low } = copy.digest();
-      return [formatOf(bytes), high, low];
+      return [high, low];
     });
-    expect(found.map(([format]) => format)).toEqual([1, 10, 10]);
     expect(new Set(found.map(String)).size).toBe(3);
     // The digest that releases before format 10 computed for the same node.
-    expect(found[0]).toEqual([1, 649070942, 2471956083]);
+    expect(found[0]).toEqual([649070942, 2471956083]);
   });
 });
 
@@ -142,7 +133,7 @@ describe('nodes', () => {
         clientAddress: 'n1:1',
         raftAddress: 'n1:2',
         replicaId: 2,
-        formatVersionMax: 1,
+        formatVersionMax: BASE_FORMAT,
         leaving: false,
         cordoned: false,
         zone: '',
@@ -183,8 +174,21 @@ describe('nodes', () => {
   });
 
   it('on an older release cannot join', () => {
-    const response = new Driver().control(add('n1', 'u1', { formatVersionMax: 0 }));
+    const response = new Driver().control(add('n1', 'u1', { formatVersionMax: BASE_FORMAT - 1 }));
     expect(response).toMatchObject({ code: Code.INVALID_ARGUMENT });
+  });
+
+  it('that a stored entry of an older format has added can be removed', () => {
+    const driver = new Driver();
+    driver.entry({ formatVersion: 1, control: add('n1', 'u1', { formatVersionMax: 14 }) });
+    driver.control(add('n2', 'u2'));
+    const controls: ControlOp[] = [
+      bar('n1'),
+      update('u1', { leaving: true }),
+      { kind: 'removeNode', nodeUid: 'u1' },
+    ];
+    for (const control of controls) expect(driver.control(control).code).toBe(Code.OK);
+    expect(driver.machine.nodes()).toMatchObject([{ nodeId: 'n2' }]);
   });
 
   it('update only the given fields, and cannot undo leaving', () => {

@@ -1,5 +1,5 @@
 /** Group 0's table of shard replicas. */
-import { Code, type ControlOp, formatOfGroups } from '@cashe/codec';
+import { BASE_FORMAT, Code, type ControlOp, formatOfGroups } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Driver, restore, snapshotOf } from '../support/driver.js';
 
@@ -28,7 +28,7 @@ const drop = (group: number, replicaId: number): ControlOp => {
 };
 
 function join(driver: Driver, nodeId: string): void {
-  const addresses = { clientAddress: '', raftAddress: '', formatVersionMax: 10 };
+  const addresses = { clientAddress: '', raftAddress: '', formatVersionMax: BASE_FORMAT };
   driver.control({ kind: 'addNode', nodeId, nodeUid: `u${nodeId}`, zone: '', ...addresses });
 }
 
@@ -42,8 +42,7 @@ describe('replica placements', () => {
   it('missing from an older release’s snapshot make the restore fail', () => {
     const { machine } = bootstrapped();
     const bytes = snapshotOf(machine);
-    const format = formatOfGroups(3);
-    bytes[bytes.indexOf(Buffer.from([0x08, format])) + 1] = format - 1;
+    bytes[bytes.indexOf(Buffer.from([0x08, BASE_FORMAT])) + 1] = formatOfGroups(3) - 1;
     expect(() => restore([bytes], machine.appliedIndex)).toThrow('every group on every node');
   });
 

@@ -118,23 +118,17 @@ describe('settings', () => {
     expect(restored.settingsRevision()).toBe(2);
   });
 
-  it('added later raise the snapshot format only while in use', () => {
+  it('added later change the hash only while in use', () => {
     const driver = new Driver({ entryBytes: 0 });
     const hash = driver.machine.settingsHash();
-    // Skips the header's tag and length to read its first field.
-    const firstOf = () => [...snapshotOf(driver.machine).subarray(2, 4)];
-    expect(firstOf()).toEqual([0x08, 1]);
     change(driver, { defaultTtlMs: 5 });
     expect(driver.machine.settingsHash()).not.toBe(hash);
-    expect(firstOf()).toEqual([0x08, 3]);
     const { machine } = driver;
     expect(restore([snapshotOf(machine)], machine.appliedIndex).settings()).toEqual(
       machine.settings(),
     );
     change(driver, { defaultTtlMs: 0 });
-    expect([driver.machine.settingsHash(), ...firstOf()]).toEqual([hash, 0x08, 1]);
-    change(driver, { entryBytes: 72 });
-    expect(firstOf()).toEqual([0x08, 5]);
+    expect(driver.machine.settingsHash()).toBe(hash);
   });
 });
 

@@ -1,6 +1,6 @@
 // A conditional write that fails must change nothing, report the key's current revision, and return
 // the same response when retried.
-import { CONDITIONS_FORMAT, Code, formatOf, opFor, provided } from '@cashe/codec';
+import { Code, opFor, provided } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 
@@ -41,15 +41,10 @@ describe('a set', () => {
       driver.write([provided(opFor.delete('a'), { ifRevision: revision })]).exceptions,
     ).toEqual([unmet(0, revision + 1)]);
   });
-
-  it('needs a newer format, since old nodes would ignore the condition', () => {
-    expect(formatOf(provided(setOp('a', 'x'), { ifAbsent: true }))).toBe(CONDITIONS_FORMAT);
-    expect(formatOf(setOp('a', 'x'))).toBe(1);
-  });
 });
 
 describe('a cached CONDITION_FAILED response', () => {
-  it('is included in snapshots and raises their format', () => {
+  it('is included in snapshots', () => {
     const driver = new Driver();
     driver.write([provided(setOp('a', 'two'), { ifPresent: true })]);
     const { appliedIndex } = driver.machine;

@@ -1,8 +1,6 @@
-import { COMMANDS_FORMAT, Code, DecodedOp, decodeScanPage, opFor, storedKeyOf } from '@cashe/codec';
+import { Code, DecodedOp, decodeScanPage, opFor, storedKeyOf } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { checkInvariants, EXPIRE_PER_ENTRY_MAX, StateMachineError } from '../../src/index.js';
-import { readHeader } from '../../src/snapshot/header.js';
-import { bodyOf, MessageBuffer } from '../../src/snapshot/message-buffer.js';
 import { Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 import { commit, contentsOf, effectFor, largeHash } from '../support/effects.js';
 
@@ -10,12 +8,6 @@ function opened(...settings: ConstructorParameters<typeof Driver>): Driver {
   const driver = new Driver(...settings);
   driver.session = driver.open();
   return driver;
-}
-
-function formatOf({ machine }: Driver): number {
-  const buffer = new MessageBuffer();
-  buffer.push(snapshotOf(machine));
-  return readHeader(bodyOf(buffer.take()!)).formatVersion;
 }
 
 const puts = (database: number, count: number): string[] =>
@@ -181,12 +173,6 @@ describe.each([false, true])('patches of a string (watched: %s)', (isWatched) =>
   });
 });
 
-it('a long key needs format 17 in a snapshot', () => {
-  const driver = opened();
-  driver.set('k'.repeat(16_384), 'v');
-  expect(formatOf(driver)).toBe(17);
-});
-
 describe('a scan of the key view', () => {
   it('misses no key while the index grows, and continues on another replica', () => {
     const driver = opened();
@@ -231,21 +217,6 @@ describe('a scan of the key view', () => {
 });
 
 describe('a collection', () => {
-  it('needs the new snapshot format only while it or an extended key exists', () => {
-    const driver = opened();
-    for (const [key, effects] of [
-      ['h', largeHash('h', 1)] as const,
-      ['\xff\0', [effectFor.put('\xff\0', '')]] as const,
-    ]) {
-      commit(driver, effects);
-      expect(formatOf(driver)).toBe(COMMANDS_FORMAT);
-      commit(driver, [effectFor.delete(key)]);
-      // The response to this op replaces the round's in the session.
-      driver.set('k', 'v');
-      expect(formatOf(driver)).toBeLessThan(COMMANDS_FORMAT);
-    }
-  });
-
   it.each([1, 300])('of %d elements has no value for ops, but can be touched and set', (size) => {
     const driver = opened();
     const { machine } = driver;

@@ -2,7 +2,6 @@
 import {
   Code,
   DecodedOp,
-  formatVersionOf,
   keySpanOf,
   keyText,
   opFor,
@@ -135,10 +134,9 @@ describe('volatile-lru', () => {
     checkInvariants(driver.machine);
   });
 
-  it('evicts the same keys after a restore, and needs format 17', () => {
+  it('evicts the same keys after a restore', () => {
     const driver = new Driver({ entriesMax: 3 });
     const changes = { eviction: 'volatile-lru' } as const;
-    expect(formatVersionOf({ kind: 'changeSettings', changes, revision: 0 })).toBe(17);
     change(driver, changes);
     driver.write([...'pab'].map((key) => setOp(key, '1', key === 'p' ? 0 : HOUR_MS)));
     const copy = restore([snapshotOf(driver.machine)], driver.machine.appliedIndex);

@@ -1,6 +1,6 @@
 // An increment must update its counter atomically, respect its bounds, and return the same response
 // when retried.
-import { COUNT_MAX, COUNT_MIN, Code, formatOf, type IncrementInput, opFor } from '@cashe/codec';
+import { COUNT_MAX, COUNT_MIN, Code, type IncrementInput, opFor } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { batchOf, Driver, restore, setOp, snapshotOf } from '../support/driver.js';
 
@@ -75,8 +75,7 @@ describe('an increment', () => {
     expect(driver.write([opFor.increment('n', {})]).firstRevision).toBe(4);
   });
 
-  it('needs a newer format, and its response survives a snapshot', () => {
-    expect(formatOf(opFor.increment('n', {}))).toBe(9);
+  it('keeps its response across a snapshot', () => {
     const driver = new Driver();
     count(driver, {}, 100);
     const { appliedIndex } = driver.machine;

@@ -5,9 +5,7 @@ import {
   Code,
   decodeOps,
   deriveLimits,
-  formatOf,
   opFor,
-  PREVIOUS_FORMAT,
   PREVIOUS_OPS_MAX,
   provided,
   returningPrevious,
@@ -60,11 +58,6 @@ describe('a write that returns the previous value', () => {
     driver.set('a', 'x'.repeat(40_000));
     const [exception] = driver.write([take('a')]).exceptions;
     expect(exception?.previous?.value.buffer.byteLength).toBe(40_000);
-  });
-
-  it('needs a newer log format', () => {
-    expect(formatOf(take('a'))).toBe(PREVIOUS_FORMAT);
-    expect(formatOf(opFor.delete('a'))).toBe(1);
   });
 
   it('keeps its response across a snapshot', () => {

@@ -38,9 +38,11 @@ it('stores a large string once, however often it is patched', () => {
 
 it('rewrites the strings of an older format until a round has the new one', () => {
   const driver = opened();
-  commit(driver, [put('k', 'x'.repeat(SIZE))]);
+  const old: typeof edit = (_, ...changes) =>
+    commitIn(FeatureFormat.stringEdits - 1, driver, changes);
+  old(driver, [put('k', 'x'.repeat(SIZE))]);
   const place = jest.spyOn(driver.machine.engine.pages, 'place');
-  for (const apply of [commit, commit, edit, edit, edit]) apply(driver, [patch('k', 0, 'y')]);
+  for (const apply of [old, old, edit, edit, edit]) apply(driver, [patch('k', 0, 'y')]);
   expect(place).toHaveBeenCalledTimes(3);
 });
 

@@ -1,6 +1,7 @@
 // One write must delete all keys with a tag at once, and their memory must be reclaimed
 // incrementally and identically on all replicas.
 import {
+  BASE_FORMAT,
   Code,
   DecodedOp,
   decodeTransactionResult,
@@ -142,16 +143,19 @@ describe('an invalidated tag', () => {
 describe('a key with many tags', () => {
   const many = Array.from({ length: 256 }, (_, at) => `${at}`.padEnd(at === 0 ? 4096 : 0, '/'));
 
-  it('keeps them through a migration and a snapshot, which need format 19', () => {
+  it.each([
+    [BASE_FORMAT, many],
+    [FeatureFormat.lateTags, [...many, '<cashe-stale-ms=1000>']],
+  ])('keeps them through a migration and a snapshot, which declare format %d', (format, tags) => {
     const migration = new Migration();
     const { source, target } = migration;
-    set(source, 'a', ...many);
+    set(source, 'a', ...tags);
     migration.begin();
     migration.finish();
     const snapshot = snapshotOf(target.machine);
     const saved = new SavedEntries();
     saved.push(snapshot);
-    expect([migration.formatMax, saved.state.formatVersion]).toEqual([19, 19]);
+    expect([migration.formatMax, saved.state.formatVersion]).toEqual([format, format]);
     const restored = restore([snapshot], target.machine.appliedIndex);
     checkInvariants(restored);
     expect(contentsOf(restored)).toEqual(contentsOf(source.machine));

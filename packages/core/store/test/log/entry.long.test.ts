@@ -185,14 +185,6 @@ const envelope = {
   opCount: 3,
   rejections: [],
 };
-const update = {
-  kind: 'updateNode' as const,
-  nodeUid: 'u',
-  clientAddress: '',
-  raftAddress: '',
-  formatVersionMax: 0,
-  leaving: false,
-};
 const rejection = (index: number): { index: number; code: Code } => ({ index, code: Code.OK });
 
 describe('an inconsistent entry', () => {
@@ -244,28 +236,6 @@ describe('an inconsistent entry', () => {
             keySpanOf(`${at}`),
           ),
         },
-        batches: [],
-      },
-    ],
-    [
-      'a control op that the format does not have',
-      {
-        header: {
-          ...plain,
-          formatVersion: 1,
-          control: { kind: 'barNode', nodeId: 'n', barred: true },
-        },
-        batches: [],
-      },
-    ],
-    [
-      'a zone that the format does not have',
-      { header: { ...plain, formatVersion: 9, control: { ...update, zone: '' } }, batches: [] },
-    ],
-    [
-      'a cordon that the format does not have',
-      {
-        header: { ...plain, formatVersion: 9, control: { ...update, cordoned: false } },
         batches: [],
       },
     ],

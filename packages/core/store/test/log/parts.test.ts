@@ -1,4 +1,4 @@
-import { Code, CodecError, LARGE_FORMAT } from '@cashe/codec';
+import { Code, CodecError } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { decodeEntry, decodeForApply, encodeEntry, partsOf } from '../../src/index.js';
 import { batchOf, Driver, payloadOf, restore, setOp, snapshotOf } from '../support/driver.js';
@@ -91,19 +91,17 @@ describe('an entry in parts', () => {
     const { driver, parts, apply, values } = prepared();
     parts.slice(0, count).forEach(apply);
     const snapshot = snapshotOf(driver.machine);
-    expect([...snapshot.subarray(2, 5)]).toContain(LARGE_FORMAT);
     driver.machine = restore([snapshot], driver.machine.appliedIndex);
     expect(values()).toEqual(nothing);
     parts.slice(count).forEach(apply);
     expect(values()).toEqual(['x', 'x']);
   });
 
-  it('is rejected if a part is empty, overlong or in an older format', () => {
+  it('is rejected if a part is empty or overlong', () => {
     const valid = decodeEntry(prepared().parts[0]);
     const broken = [
       { ...valid, part: { ...valid.part, bytes: new Uint8Array(0) } },
       { ...valid, part: { ...valid.part, totalBytes: PART_BYTES - 1 } },
-      { ...valid, header: { ...valid.header, formatVersion: LARGE_FORMAT - 1 } },
     ];
     for (const payload of broken) expect(() => encodeEntry(payload)).toThrow(CodecError);
   });

@@ -1,5 +1,5 @@
 /** Migrates all slots from one store to another while collections change. */
-import { Code, FeatureFormat } from '@cashe/codec';
+import { Code } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
 import type { Store } from '../../src/store.js';
@@ -23,7 +23,6 @@ it.each([1, 2, 3, 4])('moves the final state of randomly changing keys: seed %d'
   }
   expect(migration.finish()).toBe(Code.OK);
   expect(contentsOf(target.machine)).toEqual(model.contents());
-  expect(migration.formatMax).toBe(FeatureFormat.compactCollections);
   expect(target.machine.stats().bytes).toBe(source.machine.stats().bytes);
   checkInvariants(target.machine);
 });

@@ -1,12 +1,5 @@
 /** Memory limits, key counts and flushes while slots migrate. */
-import {
-  COMMANDS_FORMAT,
-  Code,
-  formatVersionOf,
-  SLOT_COUNT,
-  slotOfKey,
-  storedKeyOf,
-} from '@cashe/codec';
+import { Code, SLOT_COUNT, slotOfKey, storedKeyOf } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
 import { MIGRATION_CHUNK_BYTES } from '../../src/limits.js';
@@ -18,10 +11,6 @@ const small = { eviction: 'lru', bytesMax: 64 * 1024, valueBytesMax: 1024 } as c
 const budget = (slots: number) => ({ kind: 'setBudget', slots, partner: 0, pool: 0 }) as const;
 
 describe('a budget', () => {
-  it('needs log format 16', () => {
-    expect(formatVersionOf(budget(1))).toBe(COMMANDS_FORMAT);
-  });
-
   it('grows with an import, also across a snapshot, and keeps the memory afterwards', () => {
     const migration = new Migration(small);
     const { source, target } = migration;

@@ -1,10 +1,9 @@
-import { bytesOfBinary, Code, CodecError, DecodedOp, FeatureFormat, opFor } from '@cashe/codec';
+import { bytesOfBinary, Code, CodecError, DecodedOp, opFor } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { decodeEntry, encodeEntry } from '../../src/log/entry.js';
 import { Driver, headerOf, restore, scanAll } from '../support/driver.js';
 import { effectFor } from '../support/effects.js';
 
-const formatVersion = FeatureFormat.spans;
 const decision = (number, committed, groups = []) => ({
   kind: 'decision',
   term: 1,
@@ -17,7 +16,6 @@ function prepare(driver: Driver, number: number, effects: string[], lag = 0): vo
   const evaluatedAfter = driver.machine.appliedIndex - lag;
   const changes = effects.map((one) => bytesOfBinary(one));
   driver.entry({
-    formatVersion,
     span: { kind: 'prepare', term: 1, number, evaluatedAfter, changes },
   });
 }
@@ -37,9 +35,9 @@ it('changes nothing between a prepare and its decision, and then only what commi
   driver.clock(1_000);
   expect(driver.delete('a').code).toBe(Code.BUSY);
   expect(driver.control({ kind: 'openSession', owner: 'bob' }).code).toBe(Code.BUSY);
-  driver.entry({ formatVersion, span: decision(4, [0, 1]) });
+  driver.entry({ span: decision(4, [0, 1]) });
   expect(driver.get('a')).toBe('old');
-  driver.entry({ formatVersion, clusterTimeMs: 1_000, span: decision(5, [1]) });
+  driver.entry({ clusterTimeMs: 1_000, span: decision(5, [1]) });
   expect(['a', 'b', 'soon'].map((key) => driver.get(key))).toEqual(['new', undefined, undefined]);
 });
 
@@ -49,7 +47,7 @@ it('keeps a prepared span, and a restart of TTLs that it has delayed, in a snaps
   driver.machine.beginSnapshot();
   const machine = restore(scanAll(driver.machine), driver.machine.appliedIndex);
   Object.assign(driver, { machine });
-  driver.entry({ formatVersion, clusterTimeMs: 1_000, span: decision(5, [0, 1]) });
+  driver.entry({ clusterTimeMs: 1_000, span: decision(5, [0, 1]) });
   expect(['a', 'b', 'soon'].map((key) => driver.get(key)?.length)).toEqual([3, 200_000, 1]);
 });
 
@@ -66,9 +64,9 @@ it('makes reads wait for a key that has expired by the time of the prepare', () 
   };
   const id = { term: 1, number: 5, evaluatedAfter: machine.appliedIndex };
   const span = { kind: 'prepare', ...id, changes: [] };
-  driver.entry({ formatVersion, clusterTimeMs: 1_000, span });
+  driver.entry({ clusterTimeMs: 1_000, span });
   expect([...waits('soon'), ...waits('later')]).toEqual([true, true, false, false]);
-  driver.entry({ formatVersion, clusterTimeMs: 1_000, restartLeases: true, span: decision(5, []) });
+  driver.entry({ clusterTimeMs: 1_000, restartLeases: true, span: decision(5, []) });
   expect([driver.get('soon'), ...waits('soon')]).toEqual(['x', false, false]);
 });
 
@@ -89,14 +87,14 @@ it('makes every read wait for a prepared flush', () => {
   ];
   prepare(driver, 5, [effectFor.flush(0)]);
   expect(waits()).not.toContain(false);
-  driver.entry({ formatVersion, span: decision(5, [0]) });
+  driver.entry({ span: decision(5, [0]) });
   expect(waits()).not.toContain(true);
   expect(driver.get('a')).toBeUndefined();
 });
 
 it('ignores a prepare that is repeated, or was evaluated against another state', () => {
   const driver = held();
-  driver.entry({ formatVersion, span: decision(5, []) });
+  driver.entry({ span: decision(5, []) });
   prepare(driver, 5, []);
   prepare(driver, 6, [], 1);
   expect(driver.machine.spans.prepared).toBeUndefined();
@@ -106,7 +104,7 @@ it("keeps each shard's latest decision in the meta group", () => {
   const driver = new Driver();
   driver.open();
   for (const span of [decision(1, [3], [1, 2]), decision(2, [0], [2, 3])]) {
-    driver.entry({ formatVersion, evaluatedAfter: driver.machine.appliedIndex, span });
+    driver.entry({ evaluatedAfter: driver.machine.appliedIndex, span });
   }
   const outcomes = (number) =>
     [1, 2, 3].map((group) => driver.machine.spans.committedIn({ term: 1, number }, group));
@@ -118,7 +116,7 @@ it("keeps each shard's latest decision in the meta group", () => {
 
 it('stamps only the keys that a span has changed', () => {
   const driver = held();
-  driver.entry({ formatVersion, span: decision(5, [1]) });
+  driver.entry({ span: decision(5, [1]) });
   const view = driver.machine.keyView(0);
   expect(view.stampOf(['soon', 'a'])).toEqual({ revision: 3, changedAt: 3, span: '1.5' });
   expect(view.stampOf(['soon']).changedAt).toBe(0);
@@ -131,7 +129,7 @@ it('rejects a damaged step with a CodecError', () => {
     decision(1, [1, 2], [1]),
     { kind: 'prepare', term: 1, number: 1, evaluatedAfter: 1, changes },
   ]) {
-    const data = encodeEntry({ header: headerOf({ formatVersion, span }), batches: [] });
+    const data = encodeEntry({ header: headerOf({ span }), batches: [] });
     for (let bit = 0; bit < 8 * data.length; bit++) {
       try {
         decodeEntry(data.with(bit >> 3, data[bit >> 3] ^ (1 << (bit & 7))));

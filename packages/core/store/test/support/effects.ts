@@ -1,8 +1,8 @@
 import {
+  BASE_FORMAT,
   type Bytes,
   bytesField,
   bytesOfBinary,
-  COMMANDS_FORMAT,
   Code,
   DATABASE_COUNT,
   EffectKind,
@@ -35,7 +35,7 @@ export const effectFor = {
 
 /** Applies a round. Each argument is the effects of one change. */
 export function commit(driver: Driver, ...changes: readonly (readonly Bytes[])[]): void {
-  commitIn(COMMANDS_FORMAT, driver, changes);
+  commitIn(BASE_FORMAT, driver, changes);
 }
 
 export function commitIn(formatVersion: number, driver: Driver, changes: Bytes[][]): void {

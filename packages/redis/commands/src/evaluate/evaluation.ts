@@ -4,10 +4,10 @@
  */
 import {
   type Authorizer,
+  BASE_FORMAT,
   type Bytes,
   binaryOfText,
   bytesOfBinary,
-  COMMANDS_FORMAT,
   type CommandArgs,
   type CommandUnit,
   DATABASE_COUNT,
@@ -111,8 +111,8 @@ export class Evaluation implements CommandContext, KeyspaceUser {
   stepsUsed = 0;
   /** The size of the overlay's output above which the current unit cannot succeed. */
   outputBytesMax: number = Number.POSITIVE_INFINITY;
-  /** The oldest log format that supports the writes so far. */
-  format: number = COMMANDS_FORMAT;
+  /** The log format that the writes so far need. */
+  format: number = BASE_FORMAT;
   /** Whether the current unit has taken something from a queue. */
   hasTaken = false;
   /** Whether one of its commands lacked a permission or its script. */
@@ -679,10 +679,6 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.#authorizeWrite(channel);
     this.overlay.publish({ kind: 'message', channel, message, isSharded });
     return this.environment.subscribers(channel, isSharded);
-  }
-
-  useFormat(format: number): void {
-    if (format > this.format) this.format = format;
   }
 
   tryFormat(format: number): boolean {

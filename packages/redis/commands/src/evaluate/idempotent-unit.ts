@@ -33,7 +33,6 @@ export function runOnce(
 ): Bytes {
   const { overlay } = evaluation;
   const token = unit.idempotency!;
-  evaluation.useFormat(FeatureFormat.idempotency);
   if (token.isUnique && !evaluation.tryFormat(FeatureFormat.leanRecords)) {
     throw new LimitError(`ERR a node runs a release without unique tokens: ${UPGRADE_FIRST}`);
   }

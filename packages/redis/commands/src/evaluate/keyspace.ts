@@ -10,12 +10,10 @@ import {
   EDITABLE_BYTES_MIN,
   EffectKind,
   encodeTags,
-  exceedsOldTagLimits,
   FeatureFormat,
   INTEGER_MAX,
   KEY_BYTES_MAX,
   keyOfStored,
-  LARGE_FORMAT,
   LARGE_VALUE_BYTES_MIN,
   type LentValue,
   needsRoomForStalePeriod,
@@ -112,8 +110,6 @@ export class OverlayKeyspace implements Keyspace {
     const stored = this.#stored(key);
     const old = this.#use(stored, 'string');
     const isLarge = Math.max(old?.dataBytes ?? 0, offset + bytes.length) >= EDITABLE_BYTES_MIN;
-    // The first entry of this format makes a shard store large strings so that it can edit them.
-    if (isLarge) this.#user.useFormat(FeatureFormat.stringEdits);
     if (old === undefined) {
       this.put(key, '\0'.repeat(offset) + bytes, 'default');
       return;
@@ -183,8 +179,6 @@ export class OverlayKeyspace implements Keyspace {
     if (old === undefined) return false;
     if (needsRoomForStalePeriod(tags)) {
       this.#user.requireFormat(FeatureFormat.lateTags, 'a stale period on a key with so many tags');
-    } else if (exceedsOldTagLimits(tags)) {
-      this.#user.useFormat(FeatureFormat.manyTags);
     }
     const copiedBytes = old.type === 'string' ? old.dataBytes : 0;
     this.#user.charge(STEPS_PER_EDIT * (1 + tags.length) + copiedBytes / BYTES_PER_STEP);
@@ -317,7 +311,6 @@ export class OverlayKeyspace implements Keyspace {
     if (length > KEY_BYTES_MAX) {
       throw new CommandError(`ERR the key has ${length} bytes, more than ${KEY_BYTES_MAX}`);
     }
-    this.#user.useFormat(LARGE_FORMAT);
     this.#user.charge(length / KEY_BYTES_PER_STEP);
   }
 

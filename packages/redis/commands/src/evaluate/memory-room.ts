@@ -4,7 +4,7 @@
  * the limit by a reserve, because only they can free the memory. See
  * docs/internals/store.md#the-consumers-reserve.
  */
-import { type Bytes, EffectKind, FeatureFormat, type KeyView } from '@cashe/codec';
+import { type Bytes, EffectKind, type KeyView } from '@cashe/codec';
 import type { Backlog, Environment, Usage } from './environment.js';
 import type { Footprint, Overlay, Savepoint } from './overlay.js';
 import { KEY_TOO_LARGE } from './write-limits.js';
@@ -37,7 +37,6 @@ interface Evaluation {
   readonly mayTakeElsewhere: boolean;
   readonly isRestoring: boolean;
   readonly isKeyValueOp: boolean;
-  useFormat(format: number): void;
 }
 
 /** What one unit's writes do to the cache. */
@@ -247,7 +246,6 @@ export class MemoryRoom {
     const { bytes, entries } = growth;
     this.#need(bytes + growth.ownBytes, entries + growth.ownEntries);
     const hasOnlyTtls = view.evictsOnlyTtls && this.#isNearlyFull && Math.max(bytes, entries) <= 0;
-    if (hasOnlyTtls) this.#evaluation.useFormat(FeatureFormat.ttlShare);
     const getsHalf = (this.#backlog.fillsCache || hasOnlyTtls) && growth.isBookkeeping;
     const share = hasTaken || isRestoring ? 1 : getsHalf ? 1 / 2 : 0;
     if (!this.#fits(growth, share)) {
@@ -277,7 +275,6 @@ export class MemoryRoom {
     const fitsBytes = bytes + ownBytes <= this.#bytesLeft;
     const fitsEntries = entries + ownEntries <= this.#entriesLeft;
     if (fitsBytes && fitsEntries && !this.#isNearlyFull) return true;
-    this.#evaluation.useFormat(FeatureFormat.ttlShare);
     if (!needsRoom) return true;
     const { reserveBytes, reserveEntries } = this.#overlay.view;
     if (!fitsBytes && ownBytes > reserveBytes / 2) return false;
@@ -313,7 +310,6 @@ export class MemoryRoom {
     const { view } = overlay;
     const wasLock = view.lookup(key, false)?.isLock === true;
     if (!wasLock && !this.#evaluation.mayLock) return;
-    this.#evaluation.useFormat(FeatureFormat.consumerLocks);
     const { dataBytes, expireAtMs, value } = overlay.lookup(key, false)!;
     overlay.record(EffectKind.PUT, key, '', value, expireAtMs - view.nowMs, 1);
     if (wasLock) return;

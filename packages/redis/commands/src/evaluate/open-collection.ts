@@ -4,7 +4,6 @@ import {
   COMPACT_MARK,
   type CollectionType,
   EffectKind,
-  FeatureFormat,
   type LentValue,
   type OrderedMap,
   type StoredValue,
@@ -39,7 +38,6 @@ export interface KeyspaceUser {
   /** Whether new collections get the plain layout, even if the cluster knows the compact one. */
   readonly isPlain: boolean;
   charge(steps: number): void;
-  useFormat(format: number): void;
   requireFormat(format: number, feature: string): void;
   /** Called for every key that is accessed. Throws if its slot is not allowed. */
   useKey(key: Bytes, database: number): void;
@@ -166,7 +164,6 @@ export class OpenCollection implements Collection {
     );
     const quiet = isQuiet ? 1 : 0;
     if (isQuiet) {
-      this.#user.useFormat(FeatureFormat.quietWrites);
       overlay.markQuiet(this.#key);
     }
     const draft = this.#editable();
@@ -236,7 +233,6 @@ export class OpenCollection implements Collection {
     const ttlMs = environment.defaultTtlMs;
     const typeNumber = valueTypes.indexOf(this.#type);
     const isCompact = !this.#user.isPlain;
-    if (isCompact) this.#user.useFormat(FeatureFormat.compactCollections);
     const mark = isCompact ? COMPACT_MARK : '';
     overlay.record(EffectKind.CREATE, this.#key, '', mark, ttlMs, typeNumber);
     const draft = new Draft(overlay.view.emptyMap(this.#type, isCompact));

@@ -1,7 +1,6 @@
 /** Finds the memory for the idempotency records of a unit that has run. */
 import {
   type Bytes,
-  FeatureFormat,
   idempotencyErrors,
   overflowPool,
   RecordPool,
@@ -13,7 +12,6 @@ import type { Overlay, Savepoint } from './overlay.js';
 export interface RecordWriter {
   readonly overlay: Overlay;
   readonly hasTaken: boolean;
-  useFormat(format: number): void;
 }
 
 interface NewRecords {
@@ -31,7 +29,6 @@ export function admitRecords(
   const { overlay } = writer;
   const { view } = overlay;
   const bytesLeft = (pool: RecordPool): number => overlay.idempotencyBytesLeft(key, pool);
-  writer.useFormat(FeatureFormat.recordPools);
   if (resultBytes > resultBytesMax(true)) {
     throw new LimitError(`OOM ${idempotencyErrors.IDEMPOTENCY_RESULT_TOO_LARGE}`);
   }

@@ -5,7 +5,6 @@ import {
   type CommandArgs,
   decodeLibraries,
   encodeLibraries,
-  LIBRARIES_FORMAT,
   type Library,
   LibraryTable,
   OK_REPLY,
@@ -84,7 +83,6 @@ function save(context: CommandContext, table: LibraryTable): void {
   if (bytes > TABLE_BYTES_MAX) {
     throw new CommandError(`ERR the function libraries would exceed ${TABLE_BYTES_MAX} bytes`);
   }
-  context.useFormat(LIBRARIES_FORMAT);
   context.setLibraries(table);
 }
 

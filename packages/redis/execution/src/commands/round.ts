@@ -12,7 +12,6 @@ import {
   type DerivedLimits,
   type EffectList,
   type EntryHeader,
-  FeatureFormat,
   isCoordinated,
   MixedResultShortener,
   type Origin,
@@ -215,11 +214,7 @@ export class Round {
     const { recencyHints, digest } = stamp(limits.entryBytesMax - this.#bytes);
     const span = this.#span?.decision(this.#writes);
     const header: EntryHeader = {
-      formatVersion: Math.max(
-        this.#evaluator.format,
-        span ? FeatureFormat.spans : 0,
-        this.#early ? FeatureFormat.earlyRounds : 0,
-      ),
+      formatVersion: this.#evaluator.format,
       clusterTimeMs: this.#clusterTimeMs,
       restartLeases: false,
       envelopes: this.#envelopes,

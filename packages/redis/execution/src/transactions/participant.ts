@@ -3,8 +3,8 @@
  * nothing else until it has logged the decision. See docs/internals/transactions.md.
  */
 import {
+  BASE_FORMAT,
   compareSpans,
-  FeatureFormat,
   type Origin,
   type Reply,
   type SpanDecision,
@@ -295,9 +295,8 @@ export class Participant implements SpanRole {
     this.#context.longRuns.request(ticket);
   }
 
-  #append(span: SpanStep, stamp: ReturnType<SpanLog['stamp']>, format = 0): void {
+  #append(span: SpanStep, stamp: ReturnType<SpanLog['stamp']>, formatVersion = BASE_FORMAT): void {
     const entry = clockEntry(stamp);
-    const formatVersion = Math.max(format, FeatureFormat.spans);
     const header = { ...entry.decoded.payload.header, formatVersion, span };
     this.#logging = span;
     this.#log.append([{ ...entry, decoded: { payload: { header, batches: [] }, ops: [] } }]);

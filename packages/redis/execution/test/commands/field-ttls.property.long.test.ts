@@ -1,5 +1,5 @@
 /** Runs hash commands on real stores, beside a model, through snapshots and a migration. */
-import { binaryOf, Code, decodeReply, encodeEffectList, FeatureFormat, unitOf } from '@cashe/codec';
+import { binaryOf, Code, decodeReply, encodeEffectList, unitOf } from '@cashe/codec';
 import { Evaluator, hashItemsOf } from '@cashe/commands';
 import { checkInvariants, SavedEntries } from '@cashe/store';
 import { expect, it } from '@jest/globals';
@@ -201,7 +201,6 @@ it('gives TTLs to a hash that an older release has stored in the plain layout', 
   target.clock(1000);
   migration.begin();
   migration.finish();
-  expect(migration.formatMax).toBe(FeatureFormat.fieldTtls);
   expect(run(target, ['HPTTL', 'hash', ...listed(['a', 'b'])])).toEqual([10, -1]);
 });
 

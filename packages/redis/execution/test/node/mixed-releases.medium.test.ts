@@ -126,5 +126,5 @@ it.each([
   expect(exceptions.filter(({ code }) => code !== Code.OK)).toEqual([]);
   expect(await one.text(lagging, IN_1)).toBeUndefined();
   // A replica that starts from a snapshot takes this from its header.
-  expect(replicaOf(last, 1).store.roundFormat).toBe(23);
+  expect(replicaOf(last, 1).store.loggedFormat).toBe(23);
 });

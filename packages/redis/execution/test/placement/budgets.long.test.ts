@@ -1,5 +1,5 @@
 // Memory follows the data across shards, and no node's shards ever have more than its limit.
-import { Code, FeatureFormat, opFor, slotOfKey } from '@cashe/codec';
+import { Code, opFor, slotOfKey } from '@cashe/codec';
 import { describe, expect, it, jest } from '@jest/globals';
 import { announce } from '../../../../core/host/test/support/announce.js';
 import { leaderOf, replicaOf } from '../../../../core/host/test/support/groups.js';
@@ -202,7 +202,7 @@ describe('data that cannot be evicted', () => {
 
   it('borrows although a member has an old record', async () => {
     const { sim, fill } = await start(settings, { nodes: 3 });
-    await announce(new HostClient(sim), sim.leader(), sim.nodes[2], FeatureFormat.shardBudgets - 1);
+    await announce(new HostClient(sim), sim.leader(), sim.nodes[2], 1);
     expect(partOf(await fill('{a}', 0.5))).toBeGreaterThanOrEqual(0.5);
   });
 });

@@ -10,7 +10,6 @@ import {
   EXPIRING_FIELD,
   EXPIRY_BYTES,
   encodeExpiry,
-  FeatureFormat,
   firstUnexpired,
   HASH_CLOCK,
   indexedField,
@@ -87,7 +86,6 @@ export class Hash {
       if (old !== undefined) this.#deleteExpiring(element, old);
       return;
     }
-    context.useFormat(FeatureFormat.fieldTtls);
     if (this.#offsetMs === undefined) {
       elements.put(HASH_CLOCK, '0');
       this.#offsetMs = 0;

@@ -2,7 +2,7 @@
  * XDEL cancels the SDK's running jobs, and a trim does not. Both leave the entry pending, as in
  * Redis, so XDEL leaves a mark that only the SDK's commits and renewals look at.
  */
-import { type Bytes, FeatureFormat } from '@cashe/codec';
+import type { Bytes } from '@cashe/codec';
 import type { CommandContext } from '../../command.js';
 import { ConsumerGroup } from './groups.js';
 import { parseId, type StreamId } from './ids.js';
@@ -20,7 +20,6 @@ export function cancelDeliveries(stream: Stream, ids: readonly StreamId[]): void
     for (const id of ids) {
       const pending = group.pending(id);
       if (pending === undefined) continue;
-      context.useFormat(FeatureFormat.cancelledEntries);
       group.assign({ ...pending, isCancelled: true }, pending);
     }
   }
@@ -33,7 +32,5 @@ export function isCancelled(context: CommandContext, key: Bytes, group: Bytes, i
 
 /** Redis's format has no mark, so a missing entry counts as deleted if XDEL has reached its ID. */
 export function isCancelledOnRestore(stream: Stream, id: StreamId): boolean {
-  const mayBeDeleted = id <= stream.metadata().maxDeletedId && stream.get(id) === undefined;
-  if (mayBeDeleted) stream.context.useFormat(FeatureFormat.cancelledEntries);
-  return mayBeDeleted;
+  return id <= stream.metadata().maxDeletedId && stream.get(id) === undefined;
 }

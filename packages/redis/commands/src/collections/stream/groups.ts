@@ -2,7 +2,7 @@
  * Consumer groups. They are stored in the stream's own collection, after its entries, so they go
  * wherever the key goes. See docs/internals/formats.md#encodings-of-the-collection-types.
  */
-import { type Bytes, FeatureFormat, type ReadonlyOrderedMap } from '@cashe/codec';
+import type { Bytes, ReadonlyOrderedMap } from '@cashe/codec';
 import type { Collection } from '../../command.js';
 import { afterPrefix } from '../shared/names.js';
 import type { Span } from '../shared/options.js';
@@ -96,7 +96,6 @@ export class ConsumerGroup {
   }
 
   moveTo(position: GroupPosition, isQuiet = false): void {
-    this.stream.context.useFormat(FeatureFormat.consumerGroups);
     this.#position = position;
     const { lastId, entriesRead = UNKNOWN, accounted, isUnread } = position;
     const parts = [lastId, String(entriesRead)];
@@ -130,9 +129,7 @@ export class ConsumerGroup {
 
   /** Equal times are stored once. */
   putConsumer({ name, seenMs, activeMs }: Consumer, isQuiet = false): void {
-    const hasBoth = activeMs !== seenMs;
-    if (hasBoth) this.stream.context.useFormat(FeatureFormat.activeTimes);
-    const value = hasBoth ? `${seenMs} ${activeMs}` : String(seenMs);
+    const value = activeMs === seenMs ? String(seenMs) : `${seenMs} ${activeMs}`;
     this.#elements.put(CONSUMER + this.#scope + name, value, isQuiet);
   }
 

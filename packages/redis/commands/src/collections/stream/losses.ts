@@ -1,5 +1,4 @@
 /** Counts the entries that were deleted before a group delivered them. */
-import { FeatureFormat } from '@cashe/codec';
 import { ConsumerGroup } from './groups.js';
 import type { StreamId } from './ids.js';
 import type { Stream } from './stream.js';
@@ -14,7 +13,6 @@ export function countLost(group: ConsumerGroup, isUnread = false): bigint {
   const accounted = stream.metadata().entriesAdded - BigInt(group.undeliveredCount);
   const isCurrent = accounted === position.accounted && !position.isUnread;
   if (isCurrent || context.consumerBytesLeft < COUNT_BYTES) return 0n;
-  context.useFormat(FeatureFormat.groupAccounts);
   group.moveTo({ ...position, accounted, isUnread }, true);
   const lost = accounted - (position.accounted ?? accounted);
   return lost > 0n ? lost : 0n;
