@@ -98,8 +98,6 @@ interface PayloadLimits {
 }
 
 export interface DerivedLimits {
-  /** Whether all members can apply an entry that is logged in parts. */
-  readonly allowsParts: boolean;
   readonly valueBytesMax: number;
   readonly keyBytesMax: number;
   /** One encoded op without its length prefix. */
@@ -120,8 +118,8 @@ export interface DerivedLimits {
 }
 
 /**
- * Derives all size limits. Without `payload`, they are those of a cluster in which some member does
- * not have LARGE_FORMAT, so that everything must fit one log entry.
+ * Derives all size limits. Without `payload`, they fit the stored entries from before log format
+ * 17, which hold a whole batch. The WAL and the queues of entries need room for those.
  */
 export function deriveLimits(valueBytesMax: number, payload?: PayloadLimits): DerivedLimits {
   if (payload === undefined && valueBytesMax <= WHOLE_VALUE_BYTES_MAX) {
@@ -133,7 +131,6 @@ export function deriveLimits(valueBytesMax: number, payload?: PayloadLimits): De
   const unitBytesMax = Math.max(valueBytesMax, replyBytesMax) + PAYLOAD_SLACK_BYTES;
   const roundBytesMax = unitBytesMax + ENTRY_BYTES_FLOOR;
   return {
-    allowsParts: true,
     valueBytesMax,
     keyBytesMax: KEY_BYTES_MAX,
     opBytesMax,
@@ -153,7 +150,6 @@ function wholeEntryLimits(valueBytesMax: number): DerivedLimits {
   const entryBytesMax = Math.max(ENTRY_BYTES_FLOOR, batchBytesMax + ENTRY_OVERHEAD_BYTES);
   const blockBytesMax = entryBytesMax + BLOCK_OVERHEAD_BYTES;
   return {
-    allowsParts: false,
     valueBytesMax,
     keyBytesMax: SHORT_KEY_BYTES_MAX,
     opBytesMax,
@@ -167,7 +163,7 @@ function wholeEntryLimits(valueBytesMax: number): DerivedLimits {
   };
 }
 
-/** The largest limits of releases before LARGE_FORMAT. Their SDKs accept no larger message. */
+/** The limits for WHOLE_VALUE_BYTES_MAX. Flow control treats larger batches as exceptions. */
 export const wholeEntryLimitsMax: DerivedLimits = wholeEntryLimits(WHOLE_VALUE_BYTES_MAX);
 
 /** The largest gRPC message under any settings. */

@@ -15,15 +15,14 @@ import {
 } from '@cashe/codec';
 import { encodeEntry, entryBytesMax } from '@cashe/store';
 import { describe, expect, it } from '@jest/globals';
-import { ENTRY_OPS_MAX, ENTRY_OVERHEAD_BYTES } from '../src/limits.js';
+import { ENTRY_OPS_MAX, ENTRY_OVERHEAD_BYTES, WHOLE_VALUE_BYTES_MAX } from '../src/limits.js';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 describe('the limits table', () => {
-  it('has the documented sizes while a member cannot apply parts', () => {
+  it('has room for stored entries that hold a whole batch', () => {
     expect(deriveLimits(MIB)).toEqual({
-      allowsParts: false,
       unitBytesMax: 4 * MIB - 64 * KIB,
       roundBytesMax: 4 * MIB,
       valueBytesMax: MIB,
@@ -46,9 +45,8 @@ describe('the limits table', () => {
       expect(limits.batchOpsMax).toBeLessThanOrEqual(Math.min(BATCH_OPS_MAX, ENTRY_OPS_MAX));
       expect(valueBytesMax).toBeLessThan(opBytesMax);
       expect(opBytesMax + TAG_BYTES).toBeLessThan(batchBytesMax);
-      expect(limits.allowsParts || batchBytesMax + ENTRY_OVERHEAD_BYTES <= entryBytesMax).toBe(
-        true,
-      );
+      const isWhole = valueBytesMax <= WHOLE_VALUE_BYTES_MAX;
+      expect(batchBytesMax + ENTRY_OVERHEAD_BYTES <= entryBytesMax).toBe(isWhole);
       expect(entryBytesMax).toBeLessThan(blockBytesMax);
       expect(blockBytesMax).toBeLessThan(limits.messageBytesMax);
     },

@@ -133,14 +133,12 @@ export function decodeOpsForApply(
 
 function rejectionOf(
   op: DecodedOp,
-  { allowsParts, opBytesMax, valueBytesMax }: DerivedLimits,
+  { opBytesMax, valueBytesMax }: DerivedLimits,
 ): OpRejection | undefined {
   if (op.kind === 'transaction') return transactionRejection(op, valueBytesMax);
   // An argument takes at least two bytes.
   const mostArguments = (op.valueEnd - op.valueStart) / 2;
-  if (mostArguments <= argumentsMaxFor(0) || !allowsParts || !opRule(op.kind).isEvaluated) {
-    return undefined;
-  }
+  if (mostArguments <= argumentsMaxFor(0) || !opRule(op.kind).isEvaluated) return undefined;
   const countMax = argumentsMaxFor(opBytesMax);
   if (mostArguments <= countMax) return undefined;
   if (countArguments(op.bytes, op.valueStart, op.valueEnd) <= countMax) return undefined;

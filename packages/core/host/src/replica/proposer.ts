@@ -132,7 +132,7 @@ export class Proposer {
   /** Returns the index of the first entry, or 0 if the entries were held or rejected. */
   append(entries: readonly BuiltEntry[]): LogIndex {
     if (entries.length === 0) return 0;
-    const built = encodeInParts(entries, this.#leader.limits, this.#context);
+    const built = encodeInParts(entries, this.#context);
     const result = this.#leader.raft.propose(built.map((entry) => entry.data));
     this.#held = [];
     if (result.kind === 'appended') {

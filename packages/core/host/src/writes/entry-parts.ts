@@ -1,5 +1,4 @@
 /** Encodes entries for the log, and cuts those that are too large into parts. */
-import type { DerivedLimits } from '@cashe/codec';
 import { decodeEntry, encodeEntry, entryBytesMax, partsOf } from '@cashe/store';
 import type { ReplicaContext } from '../context/replica-context.js';
 import { hasManyEffects } from './long-applies.js';
@@ -15,13 +14,12 @@ export type EncodedEntry = BuiltEntry & { readonly data: Uint8Array };
  */
 export function encodeInParts(
   built: readonly BuiltEntry[],
-  { allowsParts }: DerivedLimits,
   { config, nodeMemory }: Pick<ReplicaContext, 'config' | 'nodeMemory'>,
 ): EncodedEntry[] {
   const encoded: EncodedEntry[] = [];
   for (const entry of built) {
     const { decoded } = entry;
-    const bytes = allowsParts && isDivisible(entry) ? entryBytesMax(decoded.payload) : 0;
+    const bytes = isDivisible(entry) ? entryBytesMax(decoded.payload) : 0;
     if (bytes <= config.unsplitBytesMax && !hasManyEffects(decoded, bytes)) {
       entry.data ??= encodeEntry(decoded.payload);
       encoded.push(entry as EncodedEntry);

@@ -294,7 +294,7 @@ export class Round {
     const replyBytes = this.#admission.replyBytesLeft(envelope);
     const workLimit = commands.workLimit(origin, this.#longRun);
     const budget = new BatchBudget(this.#evaluator, commands, room, replyBytes, workLimit);
-    if (limits.allowsParts) budget.keptReplyBytesMax = keptReplyBytesMax(store);
+    budget.keptReplyBytesMax = keptReplyBytesMax(store);
     const savepoint = this.#evaluator.savepoint();
     // The ops of a proxy session come from unrelated clients.
     const skipped =
