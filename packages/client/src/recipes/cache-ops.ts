@@ -3,7 +3,6 @@ import {
   type CacheRead,
   cacheGet,
   decodeNearState,
-  exceedsOldTagLimits,
   groupOfToken,
   loadedSet,
   type NearState,
@@ -129,14 +128,11 @@ export class CacheOps {
   /**
    * Adds a stale period to the tags of a write: 0, or for a write that keeps the TTL, the one which
    * that TTL may include. A cluster before log format 23 takes it for an ordinary tag. So until a
-   * miss has shown the new format, it is left out where one more tag could exceed an older
-   * release's limit of 8 or 256.
+   * miss has shown the new format, it is left out where one more tag would exceed the limits.
    */
   writtenTags(tags: readonly string[], keepsTtl: boolean): readonly string[] {
     const all = keepsTtl ? withAssumedStalePeriod(tags) : withStalePeriod(tags, 0);
-    if (this.#hasLateTags) return all;
-    const needsManyTags = exceedsOldTagLimits(all) && !exceedsOldTagLimits(tags);
-    return needsManyTags || needsRoomForStalePeriod(all) ? tags : all;
+    return this.#hasLateTags || !needsRoomForStalePeriod(all) ? all : tags;
   }
 
   /** Cancels the syncs, which would keep a closing client waiting for a shard that is down. */
