@@ -9,21 +9,12 @@ import { tableOf, violationsOf } from '../src/soak/results.js';
 describe('the row history', () => {
   it('requires a version only once its invalidation has succeeded, in whatever order', async () => {
     const rows = new RowHistory();
-    rows.areInvalidationsFinal = true;
     await rows.update('a', async () => {
       expect([rows.versionOf('a'), rows.versionMinOf('a')]).toEqual([1, 0]);
       await rows.update('a', async () => undefined);
     });
     await expect(rows.update('a', () => Promise.reject('failed'))).rejects.toBe('failed');
     expect([rows.versionOf('a'), rows.versionMinOf('a')]).toEqual([3, 2]);
-  });
-
-  it('requires nothing of an invalidation that began on older servers', async () => {
-    const rows = new RowHistory();
-    await rows.update('a', async () => {
-      rows.areInvalidationsFinal = true;
-    });
-    expect(rows.versionMinOf('a')).toBe(0);
   });
 });
 

@@ -104,7 +104,6 @@ export class SoakRun {
     const endMs = performance.now() + minutes * 60_000;
     await this.#runEvent(stage, warmUp);
     if (previous !== undefined) await this.#runEvent(stage, upgrade);
-    await application.call('requireFinalInvalidations');
 
     const lasting = initialNodes.filter((node) => node !== crashingNode);
     const resources = new ResourceCheck({ nodes: lasting.map((node) => cluster.process(node)) });

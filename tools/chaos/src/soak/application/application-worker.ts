@@ -26,8 +26,7 @@ class Application implements ApplicationCalls {
   readonly #archive: Archive;
   readonly #queues: readonly JobQueue[];
   readonly #counted: readonly CountedCall[];
-  /** Undefined with an SDK before 0.9.0. */
-  readonly #nearRows: NearRows | undefined;
+  readonly #nearRows: NearRows;
   #workerStops: (() => Promise<unknown>)[] = [];
 
   constructor(options: ApplicationOptions, sdk: Cashe) {
@@ -46,12 +45,8 @@ class Application implements ApplicationCalls {
     this.#counted = [...countedCalls(context), ...this.#queues, this.#archive];
     this.#load.add([...cacheCalls(context), ...lockCalls(context), ...this.#counted]);
     this.#load.add([this.#archive.menuRead]);
-    this.#nearRows = 'scope' in sdk ? new NearRows(context) : undefined;
-    this.#load.add(this.#nearRows?.calls() ?? []);
-  }
-
-  requireFinalInvalidations(): void {
-    if (this.#nearRows !== undefined) this.#nearRows.history.areInvalidationsFinal = true;
+    this.#nearRows = new NearRows(context);
+    this.#load.add(this.#nearRows.calls());
   }
 
   fillCache(): Promise<void> {
@@ -92,7 +87,7 @@ class Application implements ApplicationCalls {
       await waitUntil(`the ${queue.client} worker finishes its jobs`, drainMsMax, isEmpty);
     }
     await this.stopWorkers();
-    await this.#nearRows?.audit();
+    await this.#nearRows.audit();
     const audits = await Promise.all(this.#counted.map((call) => call.audit()));
     return {
       writes: audits.reduce((sum, { writes }) => sum + writes, 0),

@@ -61,8 +61,6 @@ export interface ApplicationCalls {
   fillCache(): Promise<void>;
   /** Successful calls per second, if each new call waits for an earlier one. */
   measureCapacity(): Promise<number>;
-  /** Starts to check loaded rows, once no server is older than the SDK. */
-  requireFinalInvalidations(): void;
   setRate(perSecond: number): void;
   startWorkers(): Promise<void>;
   stopWorkers(): Promise<void>;

@@ -1,7 +1,5 @@
 /** A model database, which knows the oldest version of each row that a request may still read. */
 export class RowHistory {
-  /** False while older servers may store a load that overlapped an invalidation. */
-  areInvalidationsFinal = false;
   readonly #committed: Map<string, number> = new Map();
   readonly #invalidated: Map<string, number> = new Map();
 
@@ -14,10 +12,9 @@ export class RowHistory {
   }
 
   async update(id: string, invalidate: () => Promise<unknown>): Promise<void> {
-    const isFinal = this.areInvalidationsFinal;
     const version = this.versionOf(id) + 1;
     this.#committed.set(id, version);
     await invalidate();
-    if (isFinal) this.#invalidated.set(id, Math.max(version, this.versionMinOf(id)));
+    this.#invalidated.set(id, Math.max(version, this.versionMinOf(id)));
   }
 }
