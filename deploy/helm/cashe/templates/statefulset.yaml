@@ -106,7 +106,6 @@ spec:
               valueFrom: { fieldRef: { fieldPath: "metadata.labels['{{ .Values.zone.label }}']" } }
             {{- end }}
             {{- if and (ge $cpus 4.0) (not $setsThreads) }}
-            # A variable, because an earlier release's image would reject the flag.
             - { name: CASHE_NODE_IO_THREADS, value: auto }
             {{- end }}
             {{- range .Values.extraEnv }}

@@ -8,7 +8,7 @@ import type { ChangeLog, Stamp } from '../options/cached-options.js';
 import type { CatchUps } from './catch-ups.js';
 import { stampBytesIn, stampsIn } from './stored-form.js';
 
-/** A stamped result names this data source in a tag, so that release 0.10.0 does not serve it. */
+/** A stamped result names this data source in a tag, by which readers recognize it. */
 export const STAMPED_SOURCE = '<change-log>';
 /** A run that has collected this many tags replaces them with coarser ones before it goes on. */
 export const COLLECTED_TAGS_MAX = 16_384;

@@ -29,7 +29,7 @@ const READS_MIN = 8;
 /** A waiter keeps this many times a holder's query time for its last requests and its query. */
 const QUERY_MARGIN = 1.5;
 
-/** Each has its own key, because all waiters of release 0.10.0 load once `no-value` exists. */
+/** Each mark has its own key. */
 const MARKS = ['no-value', 'rejected'] as const;
 
 const LOCK_HELD = 'another process holds the lock and is still loading the value';

@@ -123,7 +123,7 @@ export async function transferLeaderships(
 
 /**
  * Gives away each leadership that a stopping node still gets, until the timer is cancelled. A
- * leader may not have heard of the stop yet, and one of release 0.7.0 ignores it.
+ * leader may not have heard of the stop yet.
  */
 export function returnLeaderships(host: LeadingHost, options: LeaderTransferOptions): TimerHandle {
   return realScheduler.every(LEADER_TRANSFER_STEP_MS, () => {

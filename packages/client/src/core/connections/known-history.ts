@@ -42,7 +42,6 @@ export class KnownHistory {
   /** Returns how the node was left behind by a recovery that this client has seen, if it was. */
   missedRecovery({ clusterId, recoveries, survivorUid }: NodeHistory): string | undefined {
     const known = this.#recoveries.get(clusterId);
-    // Releases before 0.12.0 report no count.
     if (known === undefined || recoveries === undefined) return undefined;
     if (recoveries > known.recoveries) return undefined;
     if (recoveries < known.recoveries) {

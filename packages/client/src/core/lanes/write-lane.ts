@@ -347,7 +347,7 @@ export class WriteLane implements TransmissionOwner {
   /**
    * No call that must follow a skipped one has been sent, so that simply returns to the queue. It
    * must be there before an earlier call is redirected or keeps its place, which holds it back too.
-   * A leader of an older release runs the rest of the batch, though. Its skipped calls then go
+   * For a proxy session the leader runs the rest of the batch, though. The skipped calls then go
    * through `redirects`, which fails those that were overtaken.
    */
   #requeueSkipped(batch: NumberedBatch, response: WriteResponse, redirects: Redirect[]): void {

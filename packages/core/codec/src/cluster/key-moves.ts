@@ -64,7 +64,7 @@ export function decodeKeyMoves(text: string): KeyMoves {
  *
  * From its hand-off or opening until the move is closed, the keys may be in neither of its two
  * shards. Each then also lists one of the other's slots in its response, and that overlap makes the
- * caller repeat the call. SDKs before 0.6.0 ignore the key epoch, and have only this protection.
+ * caller repeat the call.
  */
 export function epochsAgree(epochs: readonly number[]): boolean {
   return Math.max(...epochs) - Math.min(...epochs) <= 1;

@@ -5,7 +5,7 @@
  */
 
 const PERIOD_TAG = /^<cashe-stale-ms=(\d{1,16})>$/;
-/** Release 0.10.0 reads it as a period of 0, which is what its own SDK records for such a write. */
+/** Reads as a period of 0, but differs from the tag of a write that has stated that period. */
 const ASSUMED_TAG = '<cashe-stale-ms=00>';
 
 export function withStalePeriod(tags: readonly string[], periodMs: number): readonly string[] {

@@ -146,7 +146,6 @@ export function positionsText(positions: Iterable<GroupPosition>): string {
 
 /**
  * A resume token identifies its cluster with one extra position, which has this unused group id.
- * Older releases ignore that position, so tokens keep working during a rolling upgrade.
  */
 const CLUSTER_MARKER_GROUP = 0xffff_ffff;
 

@@ -47,8 +47,8 @@ export class MessageDelay {
 /**
  * Whether to pass the message to the Raft core. Drops a TimeoutNow that was delayed by a paused
  * process or a partition: the leader has abandoned that transfer, and a campaign would end its term
- * needlessly. A TimeoutNow without a timestamp (from an older release, or a leader that has no
- * cluster time yet) always passes.
+ * needlessly. A TimeoutNow without a timestamp (from a leader that has no cluster time yet) always
+ * passes.
  */
 export function isForCore(
   message: PeerMessage,

@@ -100,9 +100,9 @@ export class SlotTable implements SlotsView {
   }
 
   /**
-   * The slots that this shard reports in its response to a call on all shards. SDKs before 0.6.0
-   * ignore the epoch. So while regrouped keys are changing owners, the shard also claims a slot of
-   * the other shard, and the overlap makes every SDK repeat the call.
+   * The slots that this shard reports in its response to a call on all shards. While regrouped keys
+   * are changing owners, the shard also claims a slot of the other shard, and the overlap makes the
+   * client repeat the call. See `epochsAgree`.
    */
   get coverage(): { readonly slots: number[]; readonly keyEpoch: number } {
     const { change, isHandingOver, moves } = this.keys;

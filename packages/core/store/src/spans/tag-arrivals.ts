@@ -4,7 +4,7 @@
  * replica that knows less only makes the client invalidate again.
  *
  * The client also invalidates again if a shard has lost slots meanwhile, or reports different slots
- * for two ops of one `invalidateTags`. Nodes and SDKs before 0.9.0 make no such check.
+ * for two ops of one `invalidateTags`.
  */
 import {
   type Bytes,

@@ -60,7 +60,6 @@ export function withReserve(destination: Destination): Destination {
       // CASHE.SMALLEST, if it is there, must stay the last command.
       const commands = unit.commands.toSpliced(-1, 0, ['CASHE.RESERVE']);
       const second = await destination.write({ ...unit, commands }, database, key);
-      // An older release does not know that command.
       return isArrayReply(second ?? null) ? second : reply;
     },
   };

@@ -7,8 +7,7 @@
  * - If it may evict, it would reject only the last page, after evicting for the others. So the
  *   writer holds back the rest of the key and measures it in a local store, and CASHE.ROOM returns
  *   what the shard could free or borrow for it. A key that fits only without the 70 bytes of a
- *   temporary name and its TTL is written in place, with a warning. Nodes before 0.9.0 lack the
- *   command, so only a key well above `cache.max_bytes` is rejected early.
+ *   temporary name and its TTL is written in place, with a warning.
  * - Under `noeviction`, the writer holds back as much of the new value as the old one occupies,
  *   because a key's size is not known in advance. The cluster then accepts or rejects the growth
  *   while the old value exists.
