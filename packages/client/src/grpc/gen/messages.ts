@@ -1236,8 +1236,6 @@ export interface StatusResponse {
   uptimeMs: number;
   /** Address for Redis clients, host:port; empty if the node does not serve them. */
   redisAddress: string;
-  /** Never set. */
-  suggestedBytesMax?: number | undefined;
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
   /** What is wrong with the node; absent if nothing is. */
@@ -1246,8 +1244,6 @@ export interface StatusResponse {
   redisClusterAddress?: string | undefined;
   /** Whether a client has continued a SCAN on that port within the last 10 s. */
   redisClusterScanning?: boolean | undefined;
-  /** Unused. */
-  olderSdkStreams?: number | undefined;
   resources?: NodeResources | undefined;
   /** Set while cluster.max_log_format lowers format_version_max: the release's own highest format. */
   releaseFormatVersion?: number | undefined;
@@ -1607,8 +1603,6 @@ export interface NodeOverview {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
-  /** Always false. */
-  outdated: boolean;
   /** Absent if the node did not report. */
   resources?: NodeResources | undefined;
 }

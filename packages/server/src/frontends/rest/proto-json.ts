@@ -19,7 +19,6 @@ const omitted: ByMessage<readonly string[]> = {
     'redis_address',
     'redis_cluster_address',
     'redis_cluster_scanning',
-    'older_sdk_streams',
   ],
   GroupStatus: ['applied_index', 'digest', 'first_index', 'arriving'],
   GroupLeader: ['group', 'pause_ms'],

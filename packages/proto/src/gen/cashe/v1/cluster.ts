@@ -216,10 +216,6 @@ export interface StatusResponse {
   uptimeMs: number;
   /** Address for Redis clients, host:port; empty if the node does not serve them. */
   redisAddress: string;
-  /** Never set. */
-  suggestedBytesMax?:
-    | number
-    | undefined;
   /** What the node is doing to start or to catch up; at most one step per group. */
   steps: StepProgress[];
   /** What is wrong with the node; absent if nothing is. */
@@ -231,11 +227,7 @@ export interface StatusResponse {
     | string
     | undefined;
   /** Whether a client has continued a SCAN on that port within the last 10 s. */
-  redisClusterScanning?:
-    | boolean
-    | undefined;
-  /** Unused. */
-  olderSdkStreams?: number | undefined;
+  redisClusterScanning?: boolean | undefined;
   resources?:
     | NodeResources
     | undefined;
@@ -1042,8 +1034,6 @@ export interface NodeOverview {
   /** Version of the software. */
   version: string;
   uptimeMs: number;
-  /** Always false. */
-  outdated: boolean;
   /** Absent if the node did not report. */
   resources?: NodeResources | undefined;
 }
@@ -1304,12 +1294,10 @@ function createBaseStatusResponse(): StatusResponse {
     cache: undefined,
     uptimeMs: 0,
     redisAddress: "",
-    suggestedBytesMax: undefined,
     steps: [],
     health: undefined,
     redisClusterAddress: undefined,
     redisClusterScanning: undefined,
-    olderSdkStreams: undefined,
     resources: undefined,
     releaseFormatVersion: undefined,
   };
@@ -1359,9 +1347,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     if (message.redisAddress !== "") {
       writer.uint32(114).string(message.redisAddress);
     }
-    if (message.suggestedBytesMax !== undefined) {
-      writer.uint32(160).uint64(message.suggestedBytesMax);
-    }
     for (const v of message.steps) {
       StepProgress.encode(v!, writer.uint32(202).fork()).join();
     }
@@ -1373,9 +1358,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.redisClusterScanning !== undefined) {
       writer.uint32(328).bool(message.redisClusterScanning);
-    }
-    if (message.olderSdkStreams !== undefined) {
-      writer.uint32(336).uint32(message.olderSdkStreams);
     }
     if (message.resources !== undefined) {
       NodeResources.encode(message.resources, writer.uint32(402).fork()).join();
@@ -1511,14 +1493,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             message.redisAddress = reader.string();
             continue;
           }
-          case 20: {
-            if (tag !== 160) {
-              break;
-            }
-
-            message.suggestedBytesMax = longToNumber(reader.uint64());
-            continue;
-          }
           case 25: {
             if (tag !== 202) {
               break;
@@ -1549,14 +1523,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
             }
 
             message.redisClusterScanning = reader.bool();
-            continue;
-          }
-          case 42: {
-            if (tag !== 336) {
-              break;
-            }
-
-            message.olderSdkStreams = reader.uint32();
             continue;
           }
           case 50: {
@@ -1643,11 +1609,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
         : isSet(object.redis_address)
         ? globalThis.String(object.redis_address)
         : "",
-      suggestedBytesMax: isSet(object.suggestedBytesMax)
-        ? globalThis.Number(object.suggestedBytesMax)
-        : isSet(object.suggested_bytes_max)
-        ? globalThis.Number(object.suggested_bytes_max)
-        : undefined,
       steps: globalThis.Array.isArray(object?.steps)
         ? object.steps.map((e: any) => StepProgress.fromJSON(e))
         : [],
@@ -1661,11 +1622,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
         ? globalThis.Boolean(object.redisClusterScanning)
         : isSet(object.redis_cluster_scanning)
         ? globalThis.Boolean(object.redis_cluster_scanning)
-        : undefined,
-      olderSdkStreams: isSet(object.olderSdkStreams)
-        ? globalThis.Number(object.olderSdkStreams)
-        : isSet(object.older_sdk_streams)
-        ? globalThis.Number(object.older_sdk_streams)
         : undefined,
       resources: isSet(object.resources) ? NodeResources.fromJSON(object.resources) : undefined,
       releaseFormatVersion: isSet(object.releaseFormatVersion)
@@ -1720,9 +1676,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     if (message.redisAddress !== "") {
       obj.redisAddress = message.redisAddress;
     }
-    if (message.suggestedBytesMax !== undefined) {
-      obj.suggestedBytesMax = Math.round(message.suggestedBytesMax);
-    }
     if (message.steps?.length) {
       obj.steps = message.steps.map((e) => StepProgress.toJSON(e));
     }
@@ -1734,9 +1687,6 @@ export const StatusResponse: MessageFns<StatusResponse> = {
     }
     if (message.redisClusterScanning !== undefined) {
       obj.redisClusterScanning = message.redisClusterScanning;
-    }
-    if (message.olderSdkStreams !== undefined) {
-      obj.olderSdkStreams = Math.round(message.olderSdkStreams);
     }
     if (message.resources !== undefined) {
       obj.resources = NodeResources.toJSON(message.resources);
@@ -1770,14 +1720,12 @@ export const StatusResponse: MessageFns<StatusResponse> = {
       : undefined;
     message.uptimeMs = object.uptimeMs ?? 0;
     message.redisAddress = object.redisAddress ?? "";
-    message.suggestedBytesMax = object.suggestedBytesMax ?? undefined;
     message.steps = object.steps?.map((e) => StepProgress.fromPartial(e)) || [];
     message.health = (object.health !== undefined && object.health !== null)
       ? NodeHealth.fromPartial(object.health)
       : undefined;
     message.redisClusterAddress = object.redisClusterAddress ?? undefined;
     message.redisClusterScanning = object.redisClusterScanning ?? undefined;
-    message.olderSdkStreams = object.olderSdkStreams ?? undefined;
     message.resources = (object.resources !== undefined && object.resources !== null)
       ? NodeResources.fromPartial(object.resources)
       : undefined;
@@ -8837,7 +8785,6 @@ function createBaseNodeOverview(): NodeOverview {
     opsPerSecond: 0,
     version: "",
     uptimeMs: 0,
-    outdated: false,
     resources: undefined,
   };
 }
@@ -8895,9 +8842,6 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     }
     if (message.uptimeMs !== 0) {
       writer.uint32(128).uint64(message.uptimeMs);
-    }
-    if (message.outdated !== false) {
-      writer.uint32(136).bool(message.outdated);
     }
     if (message.resources !== undefined) {
       NodeResources.encode(message.resources, writer.uint32(146).fork()).join();
@@ -9056,14 +9000,6 @@ export const NodeOverview: MessageFns<NodeOverview> = {
             message.uptimeMs = longToNumber(reader.uint64());
             continue;
           }
-          case 17: {
-            if (tag !== 136) {
-              break;
-            }
-
-            message.outdated = reader.bool();
-            continue;
-          }
           case 18: {
             if (tag !== 146) {
               break;
@@ -9126,7 +9062,6 @@ export const NodeOverview: MessageFns<NodeOverview> = {
         : isSet(object.uptime_ms)
         ? globalThis.Number(object.uptime_ms)
         : 0,
-      outdated: isSet(object.outdated) ? globalThis.Boolean(object.outdated) : false,
       resources: isSet(object.resources) ? NodeResources.fromJSON(object.resources) : undefined,
     };
   },
@@ -9181,9 +9116,6 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     if (message.uptimeMs !== 0) {
       obj.uptimeMs = Math.round(message.uptimeMs);
     }
-    if (message.outdated !== false) {
-      obj.outdated = message.outdated;
-    }
     if (message.resources !== undefined) {
       obj.resources = NodeResources.toJSON(message.resources);
     }
@@ -9211,7 +9143,6 @@ export const NodeOverview: MessageFns<NodeOverview> = {
     message.opsPerSecond = object.opsPerSecond ?? 0;
     message.version = object.version ?? "";
     message.uptimeMs = object.uptimeMs ?? 0;
-    message.outdated = object.outdated ?? false;
     message.resources = (object.resources !== undefined && object.resources !== null)
       ? NodeResources.fromPartial(object.resources)
       : undefined;

@@ -90,7 +90,6 @@ function nodeOf(member: MemberView, reports: Reports, shards: ShardOverview[]): 
     cordoned,
     leaving,
     reachable: report !== undefined,
-    outdated: false,
     ready: report?.problems.length === 0,
     voter: places.some(({ voter }) => voter),
     leads: shards.filter(({ leader }) => leader === nodeId).map(({ group }) => group),

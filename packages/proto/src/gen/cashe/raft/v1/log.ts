@@ -585,7 +585,7 @@ export interface MovedKeys {
   keys: MovedKey[];
   /** Cluster time of the source group, in ms. */
   nowMs: number;
-  /** The chunk has a collection or an extended key (format 16). */
+  /** Has no effect. Stored entries may have it. */
   hasCommandKeys: boolean;
   /** Format 20. */
   recency?: KeyRecency | undefined;
