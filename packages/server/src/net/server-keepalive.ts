@@ -22,13 +22,11 @@ export function keepAlive(
 
   function ping(): void {
     if (session.destroyed) return;
-    if (session.closed) {
-      // A closing session cannot ping, so the kernel takes over.
-      socket.setKeepAlive(true, intervalMs);
-      return;
-    }
     const { bytesRead } = socket;
-    session.ping(() => undefined);
+    // A closing session cannot ping, but a client acknowledges empty settings too. TCP keepalive
+    // would not do: after a malformed frame, Node.js 20 no longer reads the socket or sees it end.
+    if (!session.closed) session.ping(() => undefined);
+    else if (!session.pendingSettingsAck) session.settings({});
     // If this process was stalled, the response is read only after the timers have run.
     timer = setTimeout(() => setImmediate(check, bytesRead), timeoutMs).unref();
   }

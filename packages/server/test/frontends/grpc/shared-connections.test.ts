@@ -147,6 +147,18 @@ it('closes the connection of a silent client, and logs why', async () => {
   expect(fixture.lines[0].message).toContain('did not respond to a ping');
 });
 
+it('closes the connection of a client that falls silent after its GOAWAY', async () => {
+  fixture = await ApiFixture.start({ keepaliveMs: 500, keepaliveTimeoutMs: 10 });
+  const client = await Attacker.connect(fixture.port);
+  client.send(
+    frame(frameType.headers, endHeaders, 1, callHeaders(SUBSCRIBE)),
+    frame(frameType.data, endStream, 1, request),
+    frame(frameType.goaway, 0, 0, Buffer.alloc(8)),
+  );
+  await until(() => client.isClosed && fixture.lines.length > 0);
+  expect(fixture.lines[0].message).toContain('did not respond to a ping');
+});
+
 it('rejects no burst if the quota has room for the limit of each connection', async () => {
   const limits = { callDeadlineMs: 60_000, callsPerConnectionMax: 10, unaryCallsMax: 40 };
   fixture = await ApiFixture.start(limits);
