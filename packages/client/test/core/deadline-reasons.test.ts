@@ -63,6 +63,19 @@ it.each(['get', 'set'] as const)(
   },
 );
 
+it('a write whose deadline passes while the process is busy is not sent', () => {
+  serve(node, new ModelGroup(4));
+  harness.set('a', '1');
+  harness.time.advance(50);
+  const timely = harness.set('b', '1', { waitMs: 5_000 });
+  const late = harness.set('a', '2', { waitMs: 100 });
+  harness.time.runTimersAfter(500);
+  harness.time.advance(50);
+  expect(late.error).toMatchObject({ code: 'DEADLINE_EXCEEDED', outcome: 'notCommitted' });
+  expect(late.error?.message).toMatch(/before the write was sent$/);
+  expect(timely.error).toBeUndefined();
+});
+
 it('the reason is cleared once the shard has a leader', () => {
   rejectAll();
   harness.set('a', '1', { waitMs: 100 });

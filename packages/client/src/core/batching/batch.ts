@@ -158,6 +158,8 @@ interface BatchBounds {
   /** Lets commands and key-value writes share the batch. */
   readonly mixes?: boolean;
   readonly deadlines?: DeadlineRules | undefined;
+  /** Fails the calls whose deadline has passed since the last sweep, so that they are not sent. */
+  readonly expiry?: { readonly nowMs: number; expire(call: OpCall): void };
 }
 
 /**
@@ -189,7 +191,7 @@ export class Batcher {
     bounds: BatchBounds,
     makeTag: (() => Uint8Array) | undefined,
   ): { readonly calls: readonly OpCall[]; readonly ops: Uint8Array } | undefined {
-    const { limits, bytesMax, opsMax = Infinity, mustWait, deadlines } = bounds;
+    const { limits, bytesMax, opsMax = Infinity, mustWait, deadlines, expiry } = bounds;
     const encoder = this.#encoderFor(limits);
     const calls: OpCall[] = [];
     let scans = 0;
@@ -200,13 +202,18 @@ export class Batcher {
     while (calls.length < opsMax) {
       const call = queue.peek();
       if (call === undefined || mustWait?.(call) === true) break;
+      const { deadlineMs } = call.caller;
+      if (deadlines !== undefined && deadlineMs < deadlines.cutoffMs) {
+        queue.shift();
+        deadlines.shed(call);
+        continue;
+      }
+      if (expiry !== undefined && deadlineMs <= expiry.nowMs) {
+        queue.shift();
+        expiry.expire(call);
+        continue;
+      }
       if (deadlines !== undefined) {
-        const { deadlineMs } = call.caller;
-        if (deadlineMs < deadlines.cutoffMs) {
-          queue.shift();
-          deadlines.shed(call);
-          continue;
-        }
         if (calls.length === 0) latestMs = deadlines.latestWith(deadlineMs);
         else if (deadlineMs > latestMs) break;
       }

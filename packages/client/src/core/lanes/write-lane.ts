@@ -189,11 +189,12 @@ export class WriteLane implements TransmissionOwner {
     }
     this.late.batching(queue, this.#session?.outstanding.length !== 0, nowMs);
     const deadlines = this.late.rulesFor(queue, nowMs);
-    const bounds = { limits: limits(), bytesMax, mustWait, deadlines, mixes: isSorted };
+    const expiry = { nowMs, expire: this.#expireUnsent };
+    const bounds = { limits: limits(), bytesMax, mustWait, deadlines, expiry, mixes: isSorted };
     const sealed = batcher.seal(queue, bounds, () => random.bytes8());
     // Calls are inserted by their position.
     if (isSorted) queue.reorder(queue.front(calls.length).sort(byPosition));
-    // All chosen calls were shed or had been aborted, but others may be ready.
+    // All chosen calls were late or had been aborted, but others may be ready.
     if (sealed === undefined && isSorted) this.#wake();
     return sealed && new NumberedBatch(sealed.calls, sealed.ops);
   }
@@ -442,18 +443,17 @@ export class WriteLane implements TransmissionOwner {
     this.#wake();
   }
 
+  readonly #expireUnsent = (call: OpCall): void => {
+    // That code would contradict this write's outcome.
+    const reason = this.rejection.replace(/^UNKNOWN_OUTCOME/, 'an earlier request');
+    const message = withReason('the deadline passed before the write was sent', reason);
+    const outcome = 'notCommitted';
+    this.late.missed(call);
+    this.#context.ledger.failed(call, { code: 'DEADLINE_EXCEEDED', message, outcome });
+  };
+
   sweep(nowMs: number, hasAborted: boolean): void {
-    this.#queue.sweep(nowMs, hasAborted, (call) => {
-      // That code would contradict this write's outcome.
-      const reason = this.rejection.replace(/^UNKNOWN_OUTCOME/, 'an earlier request');
-      const message = withReason('the deadline passed before the write was sent', reason);
-      this.late.missed(call);
-      this.#context.ledger.failed(call, {
-        code: 'DEADLINE_EXCEEDED',
-        message,
-        outcome: 'notCommitted',
-      });
-    });
+    this.#queue.sweep(nowMs, hasAborted, this.#expireUnsent);
     let changed = false;
     for (const batch of [...this.#carried, ...(this.#session?.outstanding ?? [])]) {
       if (batch.state !== 'live') continue;
