@@ -2,7 +2,7 @@
 // runs here, so the tests run the chart's scripts as processes. deploy/helm/test.sh runs the pods.
 import { execFile } from 'node:child_process';
 import { X509Certificate } from 'node:crypto';
-import { chmodSync, readFileSync } from 'node:fs';
+import { chmodSync, readFileSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
@@ -197,6 +197,8 @@ describe('on a control plane', () => {
 
   async function issue(configMap: Manifest, account?: string, ...flags: string[]): Promise<string> {
     const files = plane.write(configMap.data);
+    // In a pod, the scripts are mounted below the image's libraries.
+    symlinkSync(join(repository, 'node_modules'), join(files, 'node_modules'));
     const args = ['issue-certificates.mjs', 'certificates.json'].map((name) => join(files, name));
     return plane.run([process.execPath, ...flags, ...args], await plane.credentials(account));
   }

@@ -1,7 +1,7 @@
 // The job that runs before each install and upgrade. It creates the CA once, and issues each
 // certificate that is missing, has other names than requested or is in the last third of its life.
 //   node issue-certificates.mjs PLAN-FILE
-import { createHash, X509Certificate } from 'node:crypto';
+import { createHash, createPrivateKey, X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { callApi, namespace } from './kubernetes-api.mjs';
 import { createAuthority, createCertificate } from './x509.mjs';
@@ -36,7 +36,7 @@ async function createCaSecret(name, issued) {
     const remedy = `restore it, or delete ${orphans.join(', ')} to start with a new CA`;
     throw new Error(`the Secret ${name} is missing: ${remedy}`);
   }
-  const authority = createAuthority(name, Date.now() + CA_VALIDITY_DAYS * DAY_MS);
+  const authority = await createAuthority(name, Date.now() + CA_VALIDITY_DAYS * DAY_MS);
   console.log(`${name}: creating the CA`);
   return writeSecret(name, undefined, { ...authority, ca: authority.cert });
 }
@@ -60,7 +60,7 @@ async function issueAll({ caSecretName, certificates, validityDays }) {
   const caSecret = (await readSecret(caSecretName)) ?? (await createCaSecret(caSecretName, issued));
   const caPem = fileOf(caSecret, 'tls.crt');
   const ca = new X509Certificate(caPem);
-  const issuer = { commonName: caSecretName, key: fileOf(caSecret, 'tls.key') };
+  const issuer = { cert: caPem, key: fileOf(caSecret, 'tls.key') };
   const notAfterMs = Math.min(Date.now() + validityDays * DAY_MS, Date.parse(ca.validTo));
   if (notAfterMs < Date.now()) throw new Error(`the CA in ${caSecretName} has expired`);
   for (const [index, request] of certificates.entries()) {
@@ -68,11 +68,13 @@ async function issueAll({ caSecretName, certificates, validityDays }) {
     const requestHash = hash.digest('hex');
     const reason = reasonToIssue(issued[index], requestHash, ca);
     if (reason === undefined) continue;
-    const files = { ...createCertificate(request, notAfterMs, issuer), ca: caPem };
-    if (!isSignedBy(new X509Certificate(files.cert), ca)) {
+    const isP256 = ca.publicKey.asymmetricKeyDetails.namedCurve === 'prime256v1';
+    const isOwn = isP256 && ca.subject === `CN=${caSecretName}` && isSignedBy(ca, ca);
+    if (!isOwn || !ca.checkPrivateKey(createPrivateKey(issuer.key))) {
       const remedy = 'for your own CA, set tls.source to existingSecret or certManager';
       throw new Error(`the chart did not create the CA in ${caSecretName}: ${remedy}`);
     }
+    const files = { ...(await createCertificate(request, notAfterMs, issuer)), ca: caPem };
     await writeSecret(request.secretName, issued[index], files, { [REQUEST_HASH]: requestHash });
     console.log(`${request.secretName}: issued, because ${reason}`);
   }
