@@ -1,0 +1,41 @@
+import { Stalls } from '../../../src/frontends/shared/stalls.js';
+import { realClock } from '../../../src/system/real-time.js';
+
+let stalls: Stalls;
+let hungMs = 0;
+
+beforeEach(() => {
+  jest.useFakeTimers();
+  hungMs = 0;
+  jest.spyOn(realClock, 'nowMs').mockImplementation(() => performance.now() + hungMs);
+  stalls = new Stalls(() => 30_000);
+});
+afterEach(() => {
+  stalls.close();
+  jest.restoreAllMocks();
+  jest.useRealTimers();
+});
+
+/** Counts the timers that fire until a call may run. The node reads its sockets between two. */
+async function timersUntilRun(): Promise<number> {
+  let isHeld = stalls.hold()?.then(() => (isHeld = undefined));
+  let count = 0;
+  for (; isHeld !== undefined; count++) await jest.advanceTimersToNextTimerAsync();
+  return count;
+}
+
+it('holds no call after a short stall', async () => {
+  hungMs += 29_000;
+  expect(await timersUntilRun()).toBe(0);
+});
+
+it('reads on before every call that may have been sent during a long stall', async () => {
+  hungMs += 31_000;
+  expect(await timersUntilRun()).toBeGreaterThan(10);
+  for (const laterMs of [0, 5_000, 110_000]) {
+    await jest.advanceTimersByTimeAsync(laterMs);
+    expect(await timersUntilRun()).toBeGreaterThanOrEqual(2);
+  }
+  await jest.advanceTimersByTimeAsync(10_000);
+  expect(await timersUntilRun()).toBe(0);
+});
