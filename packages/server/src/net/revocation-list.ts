@@ -53,7 +53,11 @@ export function readRevocationLists(
 ): RevocationList {
   const revoked = new Set<string>();
   let nextUpdateMs = Number.POSITIVE_INFINITY;
-  const blocks = [...pem.toString('latin1').matchAll(listPattern)];
+  const text = pem.toString('latin1');
+  const blocks = [...text.matchAll(listPattern)];
+  if (/(BEGIN|END) X509 CRL/.test(text.replace(listPattern, ''))) {
+    throw new RevocationListError('holds a revocation list that is cut off or damaged');
+  }
   if (blocks.length === 0) throw new RevocationListError('holds no revocation list in PEM form');
   for (const [, base64 = ''] of blocks) {
     const list = readList(Buffer.from(base64, 'base64'));

@@ -220,6 +220,11 @@ describe('a revocation list', () => {
       ca.revocationList([]).replace(/\n.*\n-----END/, '\n-----END'),
       'cannot be read',
     ],
+    [
+      'that is cut after a whole one',
+      `${ca.revocationList([])}\n${ca.revocationList([]).slice(0, 100)}`,
+      'cut off or damaged',
+    ],
   ];
 
   function load(log = fakeLogger()): Promise<TlsMaterial> {
