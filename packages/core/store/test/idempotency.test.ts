@@ -151,6 +151,12 @@ it('runs each write of a call once, whichever tokens its tries have', () => {
   );
 });
 
+it('compares the fingerprints of two unique tokens', () => {
+  const other = keyed(add, 'first', 'other', { isUnique: true });
+  const [, second] = new Driver().write([unique(add), other]).exceptions;
+  expect(second.message).toBe(idempotencyErrors.IDEMPOTENCY_KEY_REUSED);
+});
+
 it('compares a fingerprint of zeros like any other, as older releases do', () => {
   const driver = new Driver();
   const [, second] = driver.write([keyed(add, 'first', NO_FINGERPRINT), keyed(add)]).exceptions;

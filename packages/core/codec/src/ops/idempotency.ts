@@ -26,7 +26,7 @@ export interface IdempotencyToken {
   readonly anchor: Bytes;
   /** The write fails with BINDING_ELSEWHERE unless its shard also has the slot of step 0. */
   readonly mustBind?: boolean;
-  /** No other request has this id, so the write needs no binding and no real fingerprint. */
+  /** The id is random, so the write needs no binding. The fingerprint has only the kinds of ops. */
   readonly isUnique?: boolean;
 }
 
@@ -44,7 +44,7 @@ const TTL_MS_MAX = 86_400_000;
 /** A key-value op's result starts with the tag of field 1, and no reply of a command does. */
 export const OP_RESULT_MARK = '\x0a';
 /**
- * Such a record matches any fingerprint, because a retry may come with an ordinary token. No pool's
+ * A retry may come with the other form of token, whose fingerprint is then not compared. No pool's
  * mark and no result starts with this byte, so a record of an older format never has it.
  */
 const UNIQUE_MARK = '\x05';
@@ -144,7 +144,7 @@ export class IdempotentWrite {
     const value = records.get(this.key);
     const binds = value === undefined && step > 0 && !isUnique && records.owns(binding);
     const first = binds ? records.get(binding) : value;
-    const isChecked = first !== undefined && !isUnique && !isUniqueRecord(first);
+    const isChecked = first !== undefined && isUniqueRecord(first) === isUnique;
     this.isReused = isChecked && !first.startsWith(fingerprint);
     this.lacksBinding = token.mustBind === true && value === undefined && !binds;
     this.result = value && resultOfRecord(value).slice(isUniqueRecord(value) ? 1 : 0);

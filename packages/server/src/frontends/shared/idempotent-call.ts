@@ -65,7 +65,7 @@ interface CallNode {
 type Placement = Pick<IdempotencyToken, 'anchor' | 'mustBind' | 'records' | 'step'> & {
   readonly id?: Bytes;
 };
-type RequestParts = () => readonly (Bytes | Uint8Array)[];
+type RequestParts = (hasValues: boolean) => readonly (Bytes | Uint8Array)[];
 type RunOps = (ops: readonly Op[]) => Promise<readonly SettledOp[]>;
 
 /** A command or transaction of the call. */
@@ -80,14 +80,13 @@ export interface IdempotentUnit {
 
 /** The step of the records that link a call's further keys to its first. */
 const LINK_STEP = 0xffff;
-/** Stands in a unique token, whose fingerprint no shard compares. */
-const NO_FINGERPRINT = '\0'.repeat(8);
 /**
  * Commands that do nothing, and only carry the token of a blocking command. Their replies, which no
  * pop has, stand for no record and a timeout.
  */
 const [PROBE, NO_RECORD] = [['ping'], 'PONG'];
 const [TIME_OUT, TIMED_OUT] = [['unwatch'], 'OK'];
+const nameOf = ([name = '']: CommandArgs): Bytes => name;
 const OTHERS_MAY_HAVE_RUN = 'other ops of the batch may have taken effect';
 
 type Reason = keyof typeof idempotencyErrors;
@@ -132,7 +131,9 @@ export class IdempotentCall {
   async runOps(ops: readonly Op[], run: RunOps): Promise<readonly SettledOp[]> {
     const writes = ops.filter(({ kind }) => isWrite(kind) || opRule(kind).isRemoval);
     if (writes.length === 0) return run(ops);
-    this.#identify(() => ops.flatMap((op) => [fieldsOf(op), op.value]));
+    this.#identify((hasValues) =>
+      hasValues ? ops.flatMap((op) => [fieldsOf(op), op.value]) : ops.map(({ kind }) => kind),
+    );
     const runOne = async (op: Op): Promise<SettledOp> => (await run([op]))[0]!;
     const target = { database: 0, protocol: 3, run: runOne } as const;
     const { isForAll, isRemoval } = opRule(ops[0]!.kind);
@@ -198,6 +199,7 @@ export class IdempotentCall {
   #fallsBack(error: string | undefined): boolean {
     if (!error?.endsWith(UPGRADE_FIRST)) return false;
     this.#isLean = false;
+    this.#fingerprint = undefined;
     return true;
   }
 
@@ -228,7 +230,9 @@ export class IdempotentCall {
   unit(whole: CommandUnit, target: CommandTarget, isBlocking: boolean): IdempotentUnit {
     const { commands, isTransaction, watches } = whole;
     const shape = `${target.database} ${isTransaction} ${commands.map(({ length }) => length)}`;
-    this.#identify(() => [shape, ...commands.flat(), ...watches]);
+    this.#identify((hasValues) =>
+      hasValues ? [shape, ...commands.flat(), ...watches] : [shape, ...commands.map(nameOf)],
+    );
     const shards = (): Shards => this.#node.shards.of(target);
     const [key] = keysIn(whole, shards());
     const anchor =
@@ -336,9 +340,9 @@ export class IdempotentCall {
 
   #token(place: Placement): IdempotencyToken {
     const { id, ttlMs, parts } = this.#request!;
-    if (this.#isUnique) return { id, ttlMs, fingerprint: NO_FINGERPRINT, isUnique: true, ...place };
-    this.#fingerprint ??= fingerprintOf([this.#received.preconditions ?? '', ...parts()]);
-    return { id, ttlMs, fingerprint: this.#fingerprint, ...place };
+    const isUnique = this.#isUnique;
+    this.#fingerprint ??= fingerprintOf([this.#received.preconditions ?? '', ...parts(!isUnique)]);
+    return { id, ttlMs, fingerprint: this.#fingerprint, isUnique, ...place };
   }
 
   /** Whether the shard of this anchor can bind the key to the request in the write's own commit. */

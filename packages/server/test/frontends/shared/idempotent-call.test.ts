@@ -46,7 +46,7 @@ const tooNew = {
   kind: 'failed',
   error: new CasheError('INVALID_ARGUMENT', TOO_NEW, { outcome: 'notCommitted' }),
 };
-const UNIQUE_TOKEN = 'c9dbb68f6ce292238662119200000000000000000001000003e808';
+const UNIQUE_TOKEN = 'c9dbb68f6ce2922386621192ca8e75a24e736aef0001000003e808';
 const TOKEN_OF_0_13 = 'c9dbb68f6ce2922386621192cdb10042af19e4730001000003e800';
 
 function replied(reply: string) {
