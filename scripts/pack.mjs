@@ -1,4 +1,5 @@
 // npm run pack [DIRECTORY]   writes a tarball of every published package; default: the root
+import { existsSync, readdirSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { pack, publishedPackages } from './packages.mjs';
 
@@ -10,9 +11,21 @@ function withPeers({ folder, manifest }) {
   return { folder, manifest: { ...manifest, peerDependencies } };
 }
 
+/** The manual installs the tarballs by a pattern, which would also match another release's. */
+function requireOneRelease(directory, version) {
+  const other = (existsSync(directory) ? readdirSync(directory) : []).find(
+    (name) => /^cashe-\w+-\d.*\.tgz$/.test(name) && !name.endsWith(`-${version}.tgz`),
+  );
+  if (other === undefined) return;
+  const remedy = 'remove its tarballs, or choose another directory';
+  throw new Error(`${directory} has ${other} of another release: ${remedy}`);
+}
+
 try {
   const directory = resolve(process.argv[2] ?? '.');
-  for (const tarball of pack(publishedPackages().map(withPeers), directory)) console.log(tarball);
+  const packages = publishedPackages().map(withPeers);
+  requireOneRelease(directory, packages[0].manifest.version);
+  for (const tarball of pack(packages, directory)) console.log(tarball);
 } catch (error) {
   console.error(error.message);
   process.exitCode = 1;

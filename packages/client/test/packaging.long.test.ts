@@ -380,6 +380,12 @@ describe('every published package', () => {
   const packIn = (copy: string): Promise<unknown> =>
     run(process.execPath, [join(copy, '../scripts/pack.mjs'), copy]);
 
+  it('is not packed beside the tarballs of another release', async () => {
+    const built = copyOf('packages/core/codec/src', 'packages/core/codec/dist');
+    writeFileSync(join(built, 'cashe-client-0.13.0.tgz'), '');
+    await expect(packIn(built)).rejects.toThrow('has cashe-client-0.13.0.tgz of another release');
+  });
+
   it('is not packed if its build is missing or outdated', async () => {
     const fresh = copyOf('packages/core/codec/src');
     await expect(packIn(fresh)).rejects.toThrow(/@cashe\/codec has no .*npm run build/);
