@@ -766,7 +766,7 @@ export interface ClearRange {
  * a key.
  */
 export interface InvalidateTagRequest {
-  /** 1 to 256 bytes of UTF-8. */
+  /** 1 to 4,096 bytes of UTF-8. */
   tag: string;
 }
 
