@@ -1,5 +1,6 @@
 /** Maps a failure's error code to a gRPC status and trailers. */
 import { type CallFailure, type FailureCode, reasonOf } from '@cashe/client/handlers';
+import { printable } from '@cashe/codec';
 import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import { withErrorInfo } from '../../net/error-info.js';
 import { errorText } from '../../system/errors.js';
@@ -59,7 +60,8 @@ const detailsCharactersMax = 1024;
 /** Trailers hold the message twice, escaped and in base64, and clients may accept only 8 KiB. */
 const detailsBytesMax = 1536;
 
-/** Replaces lone surrogates: grpc-js escapes the text with encodeURI, which throws on them. */
+/** The Buffer replaces lone surrogates, on which grpc-js's call of encodeURI would throw. */
 function detailsOf(message: string): string {
-  return Buffer.from(message.slice(0, detailsCharactersMax)).toString('utf8', 0, detailsBytesMax);
+  const text = printable(message.slice(0, detailsCharactersMax));
+  return Buffer.from(text).toString('utf8', 0, detailsBytesMax);
 }

@@ -43,3 +43,10 @@ it('keeps the trailers of the longest message within the 8 KiB that clients acce
   const error = toStatus({ code: 'ABORTED', outcome: 'unknown', message: '語'.repeat(5000) });
   expect(JSON.stringify(errorTrailers(error)).length).toBeLessThan(7500);
 });
+
+it('escapes the control characters of a message, which tools print as they are', () => {
+  const message = "unknown command '\0\x1b[2J\n'";
+  const error = toStatus({ code: 'ABORTED', outcome: 'unknown', message });
+  expect(error.details).toBe(String.raw`unknown command '\u0000\u001b[2J\u000a'`);
+  expect(statusDetailsOf(error.metadata).message).toBe(error.details);
+});
