@@ -30,7 +30,7 @@ esac
 case $call in
   *bundle-command*) echo bundle.mjs ;;
   *changed.mjs*) printf 'quick medium slow\\na.test.ts b.test.ts\\n' ;;
-  *) echo '1 passed, 0 failed' ;;
+  *) printf 'any bytes: \\0\n1 passed, 0 failed\n' ;;
 esac`;
 
 beforeAll(() => {
