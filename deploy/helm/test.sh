@@ -22,6 +22,7 @@ done
 [[ -e packages/cli/dist/main.js ]] || not_run 'there is no build: run npm run build'
 
 export APPLICATIONS=$PWD/.tsbuild/applications
+mkdir -p "$APPLICATIONS"
 cp -rT test/system/redis-libraries "$APPLICATIONS"
 (cd "$APPLICATIONS" && npm ci --omit=optional --prefer-offline >/dev/null)
 
