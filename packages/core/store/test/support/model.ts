@@ -137,6 +137,7 @@ export class Model {
     const tags = [...new Set(op.tags ?? [])];
     const bytes = this.bytesOf(op.key, { value: op.value, ttlMs, tags });
     if (bytes > bytesMax) return Code.RESOURCE_EXHAUSTED;
+    if (this.loses(op.key, { value: op.value, ttlMs })) return Code.RESOURCE_EXHAUSTED;
     const physical = this.records.get(op.key);
     const before = physical && this.bytesOf(op.key, physical);
     if (eviction !== 'lru' && bytes > (before ?? 0)) {
@@ -195,10 +196,13 @@ export class Model {
     for (const [tag, revision] of this.invalid) trial.invalid.set(tag, revision);
     for (const [key, record] of this.records) trial.records.set(key, { ...record });
     for (const { kind, key } of list) if (kind === 'get') trial.use(key);
-    const codes = list.map((op) => (op.kind === 'get' ? Code.OK : trial.apply(op)));
-    const rejections: readonly Code[] = [Code.INVALID_ARGUMENT, Code.CONDITION_FAILED];
-    const rejected = codes.find((code) => rejections.includes(code));
-    if (rejected !== undefined) return rejected;
+    for (const op of list) {
+      if (op.kind === 'get') continue;
+      const code = trial.apply(op);
+      if (code === Code.INVALID_ARGUMENT || code === Code.CONDITION_FAILED) return code;
+      const written = trial.records.get(op.key);
+      if (written && this.loses(op.key, written)) return Code.RESOURCE_EXHAUSTED;
+    }
     if (!this.hasRoom(list, trial)) return Code.RESOURCE_EXHAUSTED;
     this.revision++;
     this.records.clear();
@@ -258,7 +262,15 @@ export class Model {
 
   private keeps({ key, ttlMs }: Extract<ModelOp, { kind: 'touch' }>, old: ModelRecord): boolean {
     const { bytesMax, eviction } = this.settings;
-    return eviction !== 'lru' || ttlMs === 0 || this.bytesOf(key, { ...old, ttlMs }) <= bytesMax;
+    if (eviction !== 'lru') return !this.loses(key, { ...old, ttlMs });
+    return ttlMs === 0 || this.bytesOf(key, { ...old, ttlMs }) <= bytesMax;
+  }
+
+  /** Whether volatile-lru would evict a key as soon as it got its first TTL. */
+  private loses(key: string, { ttlMs, value }: Pick<ModelRecord, 'value' | 'ttlMs'>): boolean {
+    const { bytesMax, eviction } = this.settings;
+    if (eviction !== 'volatile-lru' || ttlMs === 0 || this.find(key)?.ttlMs !== 0) return false;
+    return this.staying([key]).bytes + this.bytesOf(key, { value, ttlMs, tags: [] }) > bytesMax;
   }
 
   private evict(): void {
