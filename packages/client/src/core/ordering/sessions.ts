@@ -41,7 +41,10 @@ export class Sessions {
     if (routes.isSettled && call.moves === 0 && call.caller.footprint === undefined) return group;
     // A shard might reject this write, and then get the slot in time for the next one.
     // A write that ran there confirms the owner, as does a topology without resharding.
-    return call.slots.every((slot) => routes.isConfirmed(slot, group)) ? group : ALONE;
+    // A script's empty key is a placeholder, so its slot may belong to another shard.
+    const isOwned = (slot: number, at: number): boolean =>
+      routes.isConfirmed(slot, group) || (slot === 0 && at > 0 && call.scope === 'shards');
+    return call.slots.every(isOwned) ? group : ALONE;
   }
 
   /** `later.session` is the session that it would get. */

@@ -142,8 +142,9 @@ export class SlotRoutes {
 
   /** Records that the group has executed a write to these slots. */
   confirm(slots: readonly number[], group: number): void {
-    // No redirect ever corrects the route of a slot that is only used beside others.
-    for (const slot of slots.slice(1)) this.learn(slot, group);
+    // No redirect ever corrects the route of a slot that is only used beside others. But slot 0
+    // may be that of an unused empty key, which any shard accepts.
+    for (const slot of slots.slice(1)) if (slot !== 0) this.learn(slot, group);
     for (const slot of slots) if (this.groupOfSlot(slot) === group) this.#unconfirmed.delete(slot);
   }
 
