@@ -45,7 +45,7 @@ RUN npm ci --no-progress --omit=dev --workspace=@cashe/cli \
   && rm -rf tools packages/integrations package.json package-lock.json .npmrc
 
 FROM ${NODE_IMAGE} AS final
-ARG VERSION=0.15.0
+ARG VERSION=0.16.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Cashe" \
   org.opencontainers.image.description="Distributed, strongly consistent cache server" \
