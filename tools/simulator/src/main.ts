@@ -12,10 +12,10 @@ import {
 } from './cli/options.js';
 import { measureSpeed } from './cli/speed.js';
 import { injectedFaults, minimise } from './run/minimize.js';
-import { replayOptions } from './run/run-plan.js';
+import { replayCommand } from './run/run-plan.js';
 import { type Runner, type RunReport, runAndReport } from './run/run-report.js';
 import { addStats, describeSharding, noStats, type RunStats } from './run/run-stats.js';
-import { search, seedsOf } from './run/search.js';
+import { search, seedsOf, totalsOf } from './run/search.js';
 import { ThreadRunner } from './run/thread-runner.js';
 import { measureSize } from './size/size.js';
 
@@ -87,11 +87,12 @@ async function searchSeeds(command: SearchCommand): Promise<number> {
     memory,
     onReport,
   });
-  say(`${progress.line(performance.now())}; ${failed.length} failed`);
+  say(progress.line(performance.now()));
   const [first] = failed;
   const [runner = runHere] = runners;
   if (first !== undefined && minimiseRuns > 0) await printMinimized(first, runner, minimiseRuns);
   await Promise.all(threads.map((thread) => thread.close()));
+  for (const line of totalsOf(progress.runs, failed)) say(line);
   return first === undefined ? 0 : 1;
 }
 
@@ -106,7 +107,7 @@ function seedsFor({ first, last, minutes }: SearchCommand): () => number | undef
 
 function printResult({ line, plan }: RunReport): void {
   say(`${line}\n  commit ${commitOf(import.meta.dirname)}`);
-  say(`  replay: npm run sim -- ${replayOptions(plan)} --trace`);
+  say(`  replay: ${replayCommand(plan)}`);
 }
 
 async function printMinimized(found: RunReport, run: Runner, runsMax: number): Promise<void> {
@@ -117,7 +118,7 @@ async function printMinimized(found: RunReport, run: Runner, runsMax: number): P
   const clients = `${size.clientCount} clients of ${size.callersPerClient} callers`;
   say(`after ${runs} runs: ${faults}, ${clients}, safety phase of ${size.safetyMs} ms`);
   say(`  ${report.line} (${stats.events} events, before ${found.stats.events})`);
-  say(`  replay: npm run sim -- ${replayOptions(report.plan)} --trace`);
+  say(`  replay: ${replayCommand(report.plan)}`);
 }
 
 async function dispatch(args: readonly string[]): Promise<number> {

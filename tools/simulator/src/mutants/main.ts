@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import type { Mutant } from './mutant.js';
 import { type MutantsCommand, parseMutantsCommand, usage } from './options.js';
 import { mutants } from './registry.js';
-import { fateOf, lineOf, summaryOf } from './report.js';
+import { fateOf, lineOf, summaryOf, totalsOf } from './report.js';
 import { type Trial, Trials } from './trial.js';
 
 const ROOT = fileURLToPath(new URL('../../../../', import.meta.url));
@@ -45,7 +45,7 @@ async function run(command: MutantsCommand): Promise<number> {
   } finally {
     trials.close();
   }
-  say(summaryOf(done));
+  for (const line of [summaryOf(done), ...totalsOf(done)]) say(line);
   return done.every((trial) => fateOf(trial) === 'killed') ? 0 : 1;
 }
 

@@ -30,3 +30,12 @@ export function summaryOf(trials: readonly Trial[]): string {
   });
   return counts.join(', ');
 }
+
+/** The last lines of a run, in the form that CI collects from each of its steps. */
+export function totalsOf(trials: readonly Trial[]): string[] {
+  const alive = trials.filter((trial) => fateOf(trial) !== 'killed');
+  return [
+    ...alive.map((trial) => `FAIL ${fateOf(trial)}: npm run sim -- mutants ${trial.mutant.name}`),
+    `${trials.length - alive.length} passed, ${alive.length} failed`,
+  ];
+}

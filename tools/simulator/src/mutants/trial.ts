@@ -1,4 +1,4 @@
-/** Tests whether a mutant is detected: first by simulator seeds, then by the test that it names. */
+/** Tests whether a mutant is detected: by simulator seeds, or by the test that it names. */
 
 import { execFile } from 'node:child_process';
 import {
@@ -30,11 +30,14 @@ export interface Trial {
   readonly test: TestOutcome | undefined;
 }
 
+/** When seeds run. Whichever comes second, seeds or test, runs only if the mutant is still alive. */
+export type SeedsTurn = 'before the test' | 'after the test' | 'never';
+
 interface TrialOptions {
   readonly firstSeed: number;
   /** CPU time limit for each mutant's seeds. */
   readonly minutes: number;
-  readonly testsOnly: boolean;
+  readonly seeds: SeedsTurn;
 }
 
 export class Trials {
@@ -44,7 +47,7 @@ export class Trials {
   readonly #tests: readonly SourceFile[];
   readonly #firstSeed: number;
   readonly #cpuMsMax: number;
-  readonly #testsOnly: boolean;
+  readonly #seeds: SeedsTurn;
   readonly #say: (line: string) => void;
   /** Caches whether each seed passes on the unmodified code. */
   readonly #controls = new Map<number, Promise<boolean>>();
@@ -56,7 +59,7 @@ export class Trials {
     this.#root = root;
     this.#firstSeed = options.firstSeed;
     this.#cpuMsMax = options.minutes * 60_000;
-    this.#testsOnly = options.testsOnly;
+    this.#seeds = options.seeds;
     this.#say = say;
     this.#sources = readSources(root);
     this.#tests = readTests(root);
@@ -78,9 +81,10 @@ export class Trials {
     const copy = this.#unusedCopies.pop() ?? this.#newCopy();
     const files = mutated(this.#sources, mutant);
     for (const file of files) await compileInto(copy, file);
-    const runsSeeds = !this.#testsOnly && mutant.isSimulated !== false;
-    const seeds = runsSeeds ? await this.#hunt(copy) : undefined;
+    const turn = mutant.isSimulated === false ? 'never' : this.#seeds;
+    let seeds = turn === 'before the test' ? await this.#hunt(copy) : undefined;
     const test = seeds?.kind === 'died' ? undefined : await this.#test(copy, mutant.test);
+    if (turn === 'after the test' && test !== 'failed') seeds = await this.#hunt(copy);
     for (const path of files.flatMap(({ path }) => [path, outputOf(path)]))
       cpSync(join(this.#control, path), join(copy, path));
     this.#unusedCopies.push(copy);

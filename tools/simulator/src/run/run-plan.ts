@@ -81,6 +81,10 @@ export function replayOptions(plan: RunPlan): string {
   return words.join(' ');
 }
 
+export function replayCommand(plan: RunPlan): string {
+  return `npm run sim -- ${replayOptions(plan)} --trace`;
+}
+
 /** Formats numbers as sorted ranges, such as `1,3-7`. */
 function formatRanges(numbers: Iterable<number>): string {
   const ranges: { readonly first: number; last: number }[] = [];

@@ -1,5 +1,5 @@
 /** Runs seeds in parallel on all runners until the seeds run out or one fails. */
-import { planOf } from './run-plan.js';
+import { planOf, replayCommand } from './run-plan.js';
 import type { Runner, RunReport } from './run-report.js';
 
 interface SearchOptions {
@@ -36,6 +36,14 @@ export async function search(options: SearchOptions): Promise<readonly RunReport
   };
   await Promise.all(runners.map(work));
   return failed;
+}
+
+/** The last lines of a search, in the form that CI collects from each of its steps. */
+export function totalsOf(runs: number, failed: readonly RunReport[]): string[] {
+  return [
+    ...failed.map(({ plan, failure }) => `FAIL ${failure?.kind}: ${replayCommand(plan)}`),
+    `${runs - failed.length} passed, ${failed.length} failed`,
+  ];
 }
 
 export function seedsOf(first: number, last: number): () => number | undefined {

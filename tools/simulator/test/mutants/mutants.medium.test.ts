@@ -9,6 +9,7 @@ import { findTest } from '../../src/mutants/named-test.js';
 import { parseMutantsCommand } from '../../src/mutants/options.js';
 import { mutated, PlaceError, readSources, readTests } from '../../src/mutants/place.js';
 import { mutants } from '../../src/mutants/registry.js';
+import { totalsOf } from '../../src/mutants/report.js';
 
 const root = join(__dirname, '../../../..');
 
@@ -70,9 +71,12 @@ describe('locating a mutant', () => {
 });
 
 describe('the command line', () => {
-  it.each([['frob'], ['m --minutes 0'], ['--jobs x'], ['--frob']])('rejects "%s"', (line) => {
-    expect(() => parseMutantsCommand(line.split(' '), [mutant])).toThrow(UsageError);
-  });
+  it.each(['frob', 'm --minutes 0', '--jobs x', '--frob', '--draw 1', '--share 0', '--share 2'])(
+    'rejects "%s"',
+    (line) => {
+      expect(() => parseMutantsCommand(line.split(' '), [mutant])).toThrow(UsageError);
+    },
+  );
 
   it('runs the named mutants, or all by default', () => {
     expect(parseMutantsCommand(['m', '--minutes', '1'], [mutant])).toEqual({
@@ -81,8 +85,31 @@ describe('the command line', () => {
       firstSeed: 1,
       minutes: 1,
       jobs: 1,
-      testsOnly: false,
+      seeds: 'before the test',
     });
     expect(parseMutantsCommand([], [mutant])).toMatchObject({ mutants: [mutant], jobs: 1 });
+  });
+
+  it('gives each mutant to exactly one of N consecutive draws', () => {
+    const drawn = Array.from({ length: 7 }, (_, at) => {
+      const args = ['--share', '7', '--draw', String(2 ** 32 + at)];
+      const command = parseMutantsCommand(args, mutants);
+      expect(command).toMatchObject({ seeds: 'after the test' });
+      return command.kind === 'run' ? command.mutants.map(({ name }) => name) : [];
+    });
+    expect(drawn.flat().sort()).toEqual(mutants.map(({ name }) => name).sort());
+  });
+});
+
+describe('the report', () => {
+  it('counts every mutant that was not killed as a failure', () => {
+    const trials = (['failed', 'passed', 'hung'] as const).map((test) => {
+      return { mutant, seeds: undefined, test };
+    });
+    expect(totalsOf(trials)).toEqual([
+      'FAIL survived: npm run sim -- mutants m',
+      'FAIL hung: npm run sim -- mutants m',
+      '1 passed, 2 failed',
+    ]);
   });
 });
