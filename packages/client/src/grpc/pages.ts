@@ -1,4 +1,4 @@
-/** Follows the pages of an RPC, as its `paging` option describes them. */
+/** Follows the pages of an RPC, as its `paging` markers describe them. */
 import { hash } from 'node:crypto';
 import { CasheError, checkedOptions, invalid } from '@cashe/engine/api';
 import { paged } from '../calls/iterators.js';
@@ -19,19 +19,24 @@ export function nextTokenOf({ nextToken }: Paging, page: Message): Token | undef
   return token?.length ? token : undefined;
 }
 
-/** `call` must return one page. `name` is the iterator's method name, such as `kv.scanPages`. */
+/**
+ * `call` takes a checked request, and must return one page. `name` is the iterator's method name,
+ * such as `kv.scanPages`.
+ */
 export function pagesOf(
   name: string,
   { paging, effect }: Method,
   call: PageCall,
-  first: unknown = {},
+  checked: () => Message,
   given: GrpcCallOptions = {},
 ): AsyncIterableIterator<Message> {
   const options = (): GrpcCallOptions => checkedOptions(given, callTable);
+  let request: Message | undefined;
   const pages = paged<Message, Token>(
     () => options().signal,
     async (token, signal) => {
-      const page = await pageAt(token, paging!, call, first as Message, { ...options(), signal });
+      request ??= checked();
+      const page = await pageAt(token, paging!, call, request, { ...options(), signal });
       return { entries: [page], cursor: nextTokenOf(paging!, page) };
     },
   );

@@ -13,8 +13,10 @@ import { withEntryErrors } from './entry-statuses.js';
 import { valueAt } from './field-paths.js';
 import { fields } from './gen/schema.js';
 import { grpcErrorFor, grpcErrorOf, type LocalCall } from './local-call.js';
+import { MessageType } from './message-type.js';
 import { type PageCall, pagesOf } from './pages.js';
 import { type RemoteParts, remoteStream, remoteUnary } from './remote-calls.js';
+import { checkedRequest } from './request.js';
 import type { StreamCall } from './resumed-call.js';
 import { Rpc } from './rpc.js';
 import type { Message, Method, Methods } from './schema.js';
@@ -46,11 +48,25 @@ export function serviceOf(
     }
     if (paging === undefined) continue;
     const { total: _, ...onePage } = paging;
-    const page = callOf(`${service}.${name}`, { ...method, paging: onePage }, parts, formsOf);
+    const paged = { ...method, paging: onePage };
+    const page = callOf(`${service}.${name}`, paged, parts, formsOf, true) as PageCall;
+    const check = checkerOf(method);
     calls[`${name}Pages`] = (request, options) =>
-      pagesOf(`${service}.${name}Pages`, method, page as PageCall, request, options);
+      pagesOf(`${service}.${name}Pages`, method, page, () => check(request), options);
   }
   return calls;
+}
+
+function checkerOf({ request }: Method): (given: unknown) => Message {
+  let type: MessageType | undefined;
+  return (given) => {
+    type ??= new MessageType(request, fields);
+    try {
+      return checkedRequest(type, given);
+    } catch (error) {
+      throw grpcErrorOf(error);
+    }
+  };
 }
 
 function callOf(
@@ -58,6 +74,7 @@ function callOf(
   method: Method,
   parts: RemoteParts,
   formsOf?: (rpc: Rpc) => CallForms,
+  isChecked = false,
 ): Call {
   // Most programs use few of the RPCs, so each RPC is prepared on its first call.
   let rpc: Rpc | undefined;
@@ -69,7 +86,7 @@ function callOf(
     }
     const options: GrpcCallOptions =
       givenOptions === noOptions ? noOptions : checkedOptions(givenOptions, callTable);
-    const request = rpc.checked(given);
+    const request = isChecked ? (given as Message) : rpc.checked(given);
     const result = run(rpc, request, options);
     return method.omission
       ? withOmissions(method.omission, request, result as Promise<Message>)

@@ -59,3 +59,18 @@ it.each([
   const clear = client.kv.clear({ all: true }, { metadata: { 'idempotency-key': 'mine' } });
   await expect(clear).rejects.toMatchObject({ code: 'CLOSED', outcome, message });
 });
+
+it('sends the getters of a request with every page', async () => {
+  class Drafts {
+    readonly #prefix = 'draft:';
+    get prefix(): string {
+      return this.#prefix;
+    }
+  }
+  const keys = serveClear();
+  const pages = client.kv.clearPages(new Drafts(), { metadata: { 'idempotency-key': 'mine' } });
+  for await (const { removed } of pages) expect(removed).toBe(10);
+  const sent = jest.mocked(NodePool.prototype.unary).mock.calls;
+  expect(keys).toHaveLength(3);
+  for (const [, bytes] of sent) expect(ClearRequest.decode(bytes).prefix).toBe('draft:');
+});
