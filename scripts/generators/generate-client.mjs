@@ -4,7 +4,7 @@
 //   node scripts/generators/generate-client.mjs DESCRIPTOR_SET.json PACKAGES_DIRECTORY
 import { join } from 'node:path';
 import { MessageTypes } from './client/message-types.mjs';
-import { behaviourOf, pathIn, rowOf, telltaleOf } from './client/methods.mjs';
+import { behaviourOf, pathIn, requireZeroMarkers, rowOf, telltaleOf } from './client/methods.mjs';
 import { spelled, tooltipsFor } from './client/tooltips.mjs';
 import { readProtoTypes, typesOfMethods, writeGenerated } from './proto-types.mjs';
 
@@ -30,8 +30,10 @@ const methods = services.flatMap((service) => service.methods);
 const { messages, enums } = typesOfMethods(all, methods);
 const admin = typesOfMethods(all, all.services.get('Cluster').methods);
 const requests = methods.map(({ request }) => ({ request, response: request }));
+const inRequests = typesOfMethods(all, requests).messages;
+for (const message of inRequests) requireZeroMarkers(message);
 /** These messages name their enum values. In a response of data, that would cost too much time. */
-const named = new Set([...admin.messages, ...typesOfMethods(all, requests).messages]);
+const named = new Set([...admin.messages, ...inRequests]);
 const tooltip = tooltipsFor(all);
 const types = new MessageTypes(all, methods, tooltip, named);
 

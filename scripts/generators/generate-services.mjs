@@ -2,7 +2,7 @@
 // built command table. With --check it changes nothing and exits with 1 if they are outdated.
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { services } from './services/calls.mjs';
-import { commandsOf, isPartOfRequests, requestOf, templateOf } from './services/requests.mjs';
+import { commandsOf, markersOfPart, requestOf, templateOf } from './services/requests.mjs';
 import { responseOf } from './services/responses.mjs';
 import { wrapped } from './type-text.mjs';
 
@@ -25,7 +25,7 @@ option java_package = "cashe.v1";
 
 const KEYED_WRITES =
   'On the wire, the writes of this service are safe to repeat with an `idempotency-key`.';
-const PAGING = '(method).paging = {token: "page_token" next_token: "next_page_token"}';
+const PAGING = '+paging.token=page_token +paging.next_token=next_page_token';
 
 const protoTypes = {
   id: 'string',
@@ -73,20 +73,19 @@ function commentText(text, indent = '') {
   return lines.map((line) => `${indent}// ${line}\n`).join('');
 }
 
-function optionsText({ type, isRequired, rules = [] }) {
+function markersText({ isRequired, rules = [] }) {
   const flags = [...(isRequired ? ['required'] : []), ...rules];
-  const options = flags.map((flag) => `(field).${flag} = true`);
-  if (type === 'long') options.unshift('jstype = JS_STRING');
-  return options.length > 0 ? ` [${options.join(', ')}]` : '';
+  return flags.length > 0 ? ` // +${flags.join(' +')}` : '';
 }
 
 function messageText(name, fields) {
-  const isRequired = isPartOfRequests(name);
+  const partOf = (field) => markersOfPart(name, field.name);
   const lines = fields.map((field) => {
     const { comment, label, message, type, name, number } = field;
     const words = [label, message ?? protoTypes[type] ?? type, name].filter(Boolean).join(' ');
-    const options = optionsText({ isRequired, ...field });
-    return `${commentText(comment, '  ')}  ${words} = ${number}${options};\n`;
+    const options = type === 'long' ? ' [jstype = JS_STRING]' : '';
+    const markers = markersText({ ...partOf(field), ...field });
+    return `${commentText(comment, '  ')}  ${words} = ${number}${options};${markers}\n`;
   });
   return `message ${name} {${lines.length > 0 ? '\n' : ''}${lines.join('')}}\n`;
 }
@@ -95,15 +94,12 @@ function serviceTexts([name, [doc]]) {
   const own = calls.filter(({ service }) => service === name);
   const rpcs = own.map(({ method, comment, isRead, paging }) => {
     const signature = `${method}(${name}${method}Request) returns (${name}${method}Response)`;
-    const options = [isRead && 'idempotency_level = NO_SIDE_EFFECTS', paging && PAGING];
-    const body = options.flatMap((option) => (option ? `    option ${option};\n` : [])).join('');
-    const end = body ? ` {\n${body}  }` : ';';
-    return `${commentText(comment, '  ')}  rpc ${signature}${end}\n`;
+    const end = isRead ? ' {\n    option idempotency_level = NO_SIDE_EFFECTS;\n  }' : ';';
+    return `${commentText(comment, '  ')}${commentText(paging && PAGING, '  ')}  rpc ${signature}${end}\n`;
   });
   const comment = `${commentText(`${name} ${doc}`)}//\n${commentText(KEYED_WRITES)}`;
-  const option = '  option (service).idempotency_keys = true;\n\n';
   return [
-    `${comment}service ${name} {\n${option}${rpcs.join('')}}\n`,
+    `${comment}// +idempotency_keys\nservice ${name} {\n${rpcs.join('')}}\n`,
     ...own.flatMap(({ method, request, response }) => [
       messageText(`${name}${method}Request`, request),
       messageText(`${name}${method}Response`, response),

@@ -1,8 +1,7 @@
 // Reads a descriptor set in JSON, as `buf build` writes it, for the code generators.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
-
-export const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.toUpperCase());
+import { camelCase, rulesOf, withoutMarkers } from './proto-markers.mjs';
 
 /** Cashe's packages have no two types of the same name. */
 const shortName = (typeName) => typeName.slice(typeName.lastIndexOf('.') + 1);
@@ -11,13 +10,11 @@ const shortName = (typeName) => typeName.slice(typeName.lastIndexOf('.') + 1);
 function documented(file, list = [], path = []) {
   return list.map((descriptor, index) => {
     const own = [...path, index];
-    const comment = (file.comments.get(`${own}`) ?? '').trim();
-    return { ...descriptor, file, path: own, comment };
+    const { leadingComments = '', trailingComments = '' } = file.comments.get(`${own}`) ?? {};
+    const comment = withoutMarkers(leadingComments).trim();
+    return { ...descriptor, file, path: own, comment, marked: leadingComments + trailingComments };
   });
 }
-
-/** The options that the end of kv.proto declares. `kind` is `service`, `method` and so on. */
-const rulesOf = ({ options }, kind) => options?.[`[cashe.v1.${kind}]`] ?? {};
 
 const members = (parent, list) => documented(parent.file, parent[list], [...parent.path, 2]);
 
@@ -70,7 +67,7 @@ export function readProtoTypes(descriptorFile) {
   const files = JSON.parse(readFileSync(descriptorFile, 'utf8')).file.flatMap((file) => {
     if (file.name.startsWith('google/')) return [];
     const locations = file.sourceCodeInfo?.location ?? [];
-    const comments = new Map(locations.map((one) => [`${one.path}`, one.leadingComments]));
+    const comments = new Map(locations.map((one) => [`${one.path}`, one]));
     return { ...file, comments };
   });
   const pick = ({ name, comment, file }) => ({ name, comment, file: file.name });

@@ -2,11 +2,9 @@
 import { expect, it } from '@jest/globals';
 import { codeBlocks, readPage } from './markdown.js';
 
-/** An excerpt leaves out the options of a field, and those of an RPC, which follow its brace. */
+/** An excerpt leaves out the options of an RPC, which follow its brace. */
 const linesOf = (text: string): string[] =>
-  text
-    .split('\n')
-    .map((line) => line.trim().replace(/^(rpc .*) {$|^(.* = \d+) \[\(field\).*$/, '$1$2;'));
+  text.split('\n').map((line) => line.trim().replace(/^(rpc .*) {$/, '$1;'));
 
 it.each([
   ['README.md', 'proto', 'proto/cashe/v1/kv.proto'],

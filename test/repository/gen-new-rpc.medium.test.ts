@@ -31,7 +31,10 @@ service Greeter {
   // Chant repeats the greeting.
   rpc Chant(GreetRequest) returns (stream GreetResponse);
 }
-message GreetRequest { string name = 1; sint32 times = 2; }
+message GreetRequest {
+  string name = 1;
+  sint32 times = 2; // +nonzero
+}
 message GreetResponse { string text = 1; }
 `;
 

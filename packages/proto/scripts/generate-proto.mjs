@@ -15,6 +15,7 @@ import {
   FileDescriptorProtoSchema,
   FileDescriptorSetSchema,
 } from '@bufbuild/protobuf/wkt';
+import { withoutMarkers } from '../../../scripts/generators/proto-markers.mjs';
 
 const options = [
   'env=both',
@@ -38,36 +39,18 @@ const options = [
 /** A file's lists of declarations, with the field numbers by which comments refer to them. */
 const lists = { messageType: 4, enumType: 5, service: 6 };
 
-const OPTIONS = 'google/protobuf/descriptor.proto';
-
 const [descriptorFile, outputDirectory] = process.argv.slice(2);
 
 function readDescriptors(withoutFolder = 'google/') {
-  // The values of custom options are unknown fields.
   const bytes = readFileSync(descriptorFile);
   const set = fromBinary(FileDescriptorSetSchema, bytes, { readUnknownFields: false });
-  set.file = set.file.filter(({ name }) => !name.startsWith(withoutFolder) && name !== OPTIONS);
-  for (const file of set.file) removeCustomOptions(file);
+  set.file = set.file.filter(({ name }) => !name.startsWith(withoutFolder));
+  for (const location of set.file.flatMap((file) => file.sourceCodeInfo.location)) {
+    for (const side of ['leadingComments', 'trailingComments']) {
+      if (location[side] !== '') location[side] = withoutMarkers(location[side]);
+    }
+  }
   return set;
-}
-
-/**
- * Only generators read the custom options, so the stubs and reflection do without their types and
- * descriptor.proto. Those types must be the last in their file, because comments refer to indexes.
- */
-function removeCustomOptions(file) {
-  if (file.extension.length === 0) return;
-  const roots = file.extension.map(({ typeName }) => typeName);
-  const used = typesUsedBy(roots, [file]);
-  const isKept = ({ name }) => !used.has(`.${file.package}.${name}`);
-  file.messageType = file.messageType.filter(isKept);
-  file.enumType = file.enumType.filter(isKept);
-  file.extension = [];
-  file.dependency = file.dependency.filter((name) => name !== OPTIONS);
-  const isDeclared = ({ path: [number, index] }) =>
-    Object.entries(lists).some(([list, own]) => own === number && index < file[list].length);
-  const info = file.sourceCodeInfo;
-  info.location = info.location.filter((one) => one.path.length < 2 || isDeclared(one));
 }
 
 const namedMessages = (file) =>

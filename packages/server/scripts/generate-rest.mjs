@@ -2,8 +2,8 @@
 //
 //   node packages/server/scripts/generate-rest.mjs DESCRIPTOR_SET.json OUTPUT_DIRECTORY
 import { join } from 'node:path';
+import { camelCase } from '../../../scripts/generators/proto-markers.mjs';
 import {
-  camelCase,
   readProtoTypes,
   typesOfMethods,
   writeGenerated,

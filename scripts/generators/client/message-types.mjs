@@ -139,7 +139,7 @@ export type ${name} = (typeof ${name})[keyof typeof ${name}];\n`;
   /** The type of a field that accepts only a part of its message. */
   #narrowedDeclaration(message, field) {
     const name = `${message.name}${field.name.replace(/^./, (first) => first.toUpperCase())}`;
-    const paths = field.rules.without.split(' ');
+    const paths = field.rules.without.split(',');
     const omitted = unionOf(paths.map((path) => pathIn(this.#all.messages, field.type, path)));
     const base = `Omit<${this.inputNameOf(field.type)}, ${omitted}>`;
     return [name, `${this.#tooltip(field)}export interface ${name} extends ${base} {}\n`];

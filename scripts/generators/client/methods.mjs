@@ -1,5 +1,5 @@
-// Derives what the client does for an RPC from the options that the end of kv.proto declares.
-import { camelCase } from '../proto-types.mjs';
+// Derives what the client does for an RPC from the markers in its proto.
+import { camelCase } from '../proto-markers.mjs';
 
 function effectOf(service, { options }) {
   if (options?.idempotencyLevel === 'NO_SIDE_EFFECTS') return 'read';
@@ -22,13 +22,13 @@ function keyPathsIn(messages, name) {
   return [...new Set(paths)];
 }
 
-/** Spells an option's path as JavaScript does. Throws unless the message has such a field. */
+/** Spells a marker's path as JavaScript does. Throws unless the message has such a field. */
 export function pathIn(messages, name, path) {
   if (path === undefined) return undefined;
   let message = messages.get(name);
   for (const step of path.split('.')) {
     const field = message?.fields.find(({ protoName }) => protoName === step);
-    if (field === undefined) throw new Error(`an option names ${name}.${path}, which is no field`);
+    if (field === undefined) throw new Error(`a marker names ${name}.${path}, which is no field`);
     message = messages.get(field.type);
   }
   return camelCase(path);
@@ -38,6 +38,18 @@ export function pathIn(messages, name, path) {
 export function telltaleOf(messages, { fields, rules }) {
   const isForeign = ({ name }) => !fields.some((own) => own.name === name);
   return rules.resembles && messages.get(rules.resembles).fields.find(isForeign).name;
+}
+
+/** A node cannot tell 0 from an absent field, and its default may do more than 0 asks for. */
+export function requireZeroMarkers({ name, file, fields }) {
+  for (const { protoName, kind, rules } of fields) {
+    if (!/int|fixed|float|double/.test(kind)) continue;
+    if ([rules.nonzero, rules.allowsZero, rules.wait].filter(Boolean).length === 1) continue;
+    throw new Error(`${file}: say what 0 means in ${name}.${protoName}, with one marker after the field:
+  ... ${protoName} = N; // +nonzero      a node takes 0 for an absent field, so the client rejects it
+  ... ${protoName} = N; // +allows_zero  0 does no more than it says, so the client sends it
+For data.proto, wrap the field in nonzero() or allowsZero() in scripts/generators/services/calls.mjs.`);
+  }
 }
 
 /** Returns a `Method` of the client's schema.ts. */
@@ -66,7 +78,7 @@ export function rowOf(messages, service, method) {
       flag: pathIn(messages, request, rules.omission.flag ?? ''),
       list: pathIn(messages, response, rules.omission.list ?? ''),
     },
-    resumption: rules.resumption?.replace('RESUMPTION_', '').toLowerCase(),
+    resumption: rules.resumption,
     timesEachResponse: rules.timesEachResponse,
     endsOnClose: rules.endsOnClose,
     acquiresLock: rules.acquiresLock,

@@ -1,6 +1,7 @@
 // Turns the comments of the protos into those of the generated client.
 
-import { camelCase, doc } from '../proto-types.mjs';
+import { camelCase } from '../proto-markers.mjs';
+import { doc } from '../proto-types.mjs';
 import { wrapped } from '../type-text.mjs';
 
 /** Such a paragraph tells stock clients to do what the generated client does for its caller. */

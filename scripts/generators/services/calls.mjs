@@ -14,7 +14,7 @@
 
 /**
  * Options: `isRequired`, `requiredUnless` (a later field is set), `fallback` (for a field that is
- * not set), `excludes` (another field), `rules` (the flags of FieldRules in kv.proto).
+ * not set), `excludes` (another field), `rules` (the markers of a field in proto-markers.mjs).
  */
 const field = (declaration, comment = '', options = {}) => ({ declaration, comment, ...options });
 const required = (declaration, comment) => field(declaration, comment, { isRequired: true });
@@ -24,7 +24,8 @@ const withRule = (rule) => (declared) => ({
   ...declared,
   rules: [...(declared.rules ?? []), rule],
 });
-const [routing, nonzero, alternative] = ['routing', 'nonzero', 'alternative'].map(withRule);
+const [routing, alternative] = ['routing', 'alternative'].map(withRule);
+const [nonzero, allowsZero] = ['nonzero', 'allows_zero'].map(withRule);
 
 const key = routing(required('string key'));
 const keys = routing(required('repeated string keys', 'The first key that exists is used.'));
@@ -32,7 +33,7 @@ const pattern = nonzero(
   field('bytes pattern', 'A glob pattern, such as `user:*`, that names must match.'),
 );
 const count = nonzero(field('uint32 count', 'The most to return.', { fallback: '1' }));
-const offset = field('uint64 offset', 'How many to skip before the first page.');
+const offset = allowsZero(field('uint64 offset', 'How many to skip before the first page.'));
 const wait = (type) =>
   field(
     `${type} wait_ms`,
@@ -62,7 +63,7 @@ const Hashes = {
     request: [
       key,
       fields,
-      field('uint64 ttl_ms', 'The TTL of these fields. With 0 they do not expire.'),
+      nonzero(field('uint64 ttl_ms', 'The TTL of these fields. By default, they do not expire.')),
       field('bool keep_ttl', 'Existing fields keep their TTLs.', { excludes: 'ttl_ms' }),
       field('bool if_absent', 'Only if none of the fields exists.'),
       field('bool if_present', 'Only if all of the fields exist.', { excludes: 'if_absent' }),
@@ -74,7 +75,7 @@ const Hashes = {
   },
   Delete: { request: [key, names], run: 'HDEL key names', result: 'deleted' },
   Increment: {
-    request: [key, name, stated('long delta')],
+    request: [key, name, allowsZero(stated('long delta'))],
     run: 'HINCRBY key name delta',
     result: 'value',
   },
@@ -95,9 +96,9 @@ const Hashes = {
 
 const FROM_END = '0 is the first, and -1 the last.';
 const element = stated('bytes element');
-const index = field('int64 index', FROM_END);
-const start = field('int64 start', FROM_END);
-const stop = required('optional int64 stop', 'Inclusive, and counted like `start`.');
+const index = allowsZero(field('int64 index', FROM_END));
+const start = allowsZero(field('int64 start', FROM_END));
+const stop = allowsZero(required('optional int64 stop', 'Inclusive, and counted like `start`.'));
 
 const Lists = {
   Push: {
@@ -130,7 +131,10 @@ const Lists = {
     result: 'element',
   },
   Get: { request: [key, index], run: 'LINDEX key index', result: 'element' },
-  Set: { request: [key, stated('int64 index', FROM_END), element], run: 'LSET key index element' },
+  Set: {
+    request: [key, allowsZero(stated('int64 index', FROM_END)), element],
+    run: 'LSET key index element',
+  },
   Range: {
     doc: 'returns the elements of a list in pages, from the front.',
     request: [key, offset],
@@ -142,7 +146,7 @@ const Lists = {
     request: [
       key,
       element,
-      field('int64 count', 'The most to remove, from the back if negative. 0 removes all.'),
+      nonzero(field('int64 count', 'The most to remove, from the back if negative. Default: all.')),
     ],
     run: 'LREM key count element',
     result: 'removed',
@@ -176,8 +180,8 @@ const Sets = {
 
 const reverse = field('bool reverse', 'Start at the highest score instead of the lowest.');
 const scores = [
-  field('optional double min', 'The lowest score.', { fallback: '-inf' }),
-  field('optional double max', 'The highest score.', { fallback: '+inf' }),
+  allowsZero(field('optional double min', 'The lowest score.', { fallback: '-inf' })),
+  allowsZero(field('optional double max', 'The highest score.', { fallback: '+inf' })),
   field('bool min_exclusive', 'Leave out members whose score equals `min`.'),
   field('bool max_exclusive', 'Leave out members whose score equals `max`.'),
 ];
@@ -198,7 +202,7 @@ const SortedSets = {
     result: 'changed',
   },
   Increment: {
-    request: [key, member, stated('double delta')],
+    request: [key, member, allowsZero(stated('double delta'))],
     run: 'ZINCRBY key delta member',
     result: 'score',
   },
@@ -251,9 +255,11 @@ const SortedSets = {
 const group = required('string group');
 const consumer = required('string consumer');
 const ids = required('repeated id ids');
-const minIdle = field('uint64 min_idle_ms', 'Only entries delivered at least this long ago.');
+const minIdle = allowsZero(
+  field('uint64 min_idle_ms', 'Only entries delivered at least this long ago.'),
+);
 const trimming = [
-  field('optional uint64 max_length', 'Keep only this many of the newest entries.'),
+  allowsZero(field('optional uint64 max_length', 'Keep only this many of the newest entries.')),
   nonzero(field('id min_id', 'Remove the entries before this ID.', { excludes: 'max_length' })),
 ];
 const TRIMMING = 'MAXLEN max_length | MINID min_id';
@@ -375,7 +381,12 @@ const Streams = {
   },
   ClaimIdle: {
     doc: 'gives a consumer the pending entries that others have abandoned, a page at a time.',
-    request: [key, group, consumer, required('optional uint64 min_idle_ms', minIdle.comment)],
+    request: [
+      key,
+      group,
+      consumer,
+      allowsZero(required('optional uint64 min_idle_ms', minIdle.comment)),
+    ],
     run: 'XAUTOCLAIM key group consumer min_idle_ms [page_token | 0] COUNT page_size',
     paging: 'cursor',
   },

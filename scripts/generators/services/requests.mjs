@@ -9,12 +9,16 @@ const parts = {
     { number: 2, name: 'value', type: 'bytes' },
   ],
   ScoredMember: [
-    { number: 2, name: 'score', type: 'double' },
+    { number: 2, name: 'score', type: 'double', rules: ['allows_zero'] },
     { number: 1, name: 'member', type: 'bytes' },
   ],
 };
 
-export const isPartOfRequests = (message) => message in parts;
+/** Responses declare these messages, so their fields get the markers for requests from here. */
+export function markersOfPart(message, name) {
+  const part = parts[message]?.find((field) => field.name === name);
+  return part && { isRequired: true, rules: part.rules };
+}
 
 /** The fields that many calls share have fixed numbers, above those of a call's own fields. */
 const pageFields = (paging) => [
@@ -34,7 +38,12 @@ const pageFields = (paging) => [
     comment: "The previous response's `next_page_token`. Keep the other fields the same.",
   },
 ];
-const database = { number: 14, declaration: 'uint32 database', comment: 'From 0 to 15.' };
+const database = {
+  number: 14,
+  declaration: 'uint32 database',
+  comment: 'From 0 to 15.',
+  rules: ['allows_zero'],
+};
 
 function fieldOf({ declaration, comment, ...options }, index) {
   const [name, type, label] = declaration.split(' ').reverse();

@@ -48,24 +48,37 @@ function checkedMessage(type: MessageType, given: unknown): Message | Mistake {
   if (Object.prototype.toString.call(given) !== '[object Object]') {
     return new Mistake(`must be an object: ${listOf(type)}`);
   }
+  const source = given as Message;
+  for (const name of Object.keys(source)) {
+    if (type.byProperty.has(name) || source[name] === undefined) continue;
+    return unknownIn(type, name, source);
+  }
   const message = type.blank();
-  let missingCount = type.required.length;
+  let missing: string | undefined;
   let lacksAlternative = type.alternatives.length > 0;
-  for (const name of Object.keys(given as Message)) {
-    const value = (given as Message)[name];
-    if (value === undefined) continue;
-    const fields = type.byProperty.get(name);
-    if (fields === undefined) return unknownIn(type, name, given as Message);
+  // Read by the schema's names, because a field may be inherited, as a class's getters are.
+  for (const fields of type.byProperty.values()) {
+    const first = fields[0]!;
+    const name = first.oneof ?? first.name;
+    const value = source[name];
+    if (value === undefined || isFromObjectPrototype(source, name)) {
+      if (first.isRequired) missing ??= name;
+      continue;
+    }
     const checked = checkedProperty(fields, value);
     if (checked instanceof Mistake) return within(`.${name}`, checked);
     message[name] = checked;
-    if (fields[0]!.isRequired) missingCount -= 1;
     lacksAlternative &&= !type.alternatives.includes(name);
   }
-  if (missingCount > 0) return missingIn(type, { ...(given as Message) });
+  if (missing !== undefined) return missingIn(type, missing);
   if (lacksAlternative) return new Mistake(`needs ${type.alternatives.join(' or ')}`);
   for (const [keys, items] of type.shorthands) expand(type, message, keys, items);
   return message;
+}
+
+/** The caller has not passed what a patched `Object.prototype` supplies. */
+function isFromObjectPrototype(given: Message, name: string): boolean {
+  return !Object.hasOwn(given, name) && given[name] === Reflect.get(Object.prototype, name);
 }
 
 /**
@@ -94,8 +107,7 @@ function unknownIn(type: MessageType, name: string, given: Message): Mistake {
   return new Mistake(`has no field ${quoted(name)}${hint || `; its fields are ${listOf(type)}`}`);
 }
 
-function missingIn(type: MessageType, own: Message): Mistake {
-  const name = type.required.find((one) => own[one] === undefined) ?? type.required[0]!;
+function missingIn(type: MessageType, name: string): Mistake {
   const isBytes = type.byProperty.get(name)![0]!.kind === 'bytes';
   return within(`.${name}`, new Mistake(`is required${isBytes ? ', even if it is empty' : ''}`));
 }
@@ -165,7 +177,8 @@ function checkedDecimal(value: unknown): string | Mistake {
 
 function checkedInteger(kind: IntegerKind, value: unknown, isNonzero: boolean): number | Mistake {
   const [lowest, max] = ranges[kind];
-  const min = isNonzero ? 1 : lowest;
+  if (isNonzero && value === 0 && lowest < 0) return new Mistake('must not be 0');
+  const min = isNonzero && lowest === 0 ? 1 : lowest;
   const isValid = typeof value === 'number' && Number.isInteger(value) && value >= min;
   // Adding 0 turns -0 into the 0 that a node would decode.
   return isValid && value <= max ? value + 0 : mustBe(`an integer from ${min} to ${max}`);

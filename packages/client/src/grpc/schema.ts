@@ -1,9 +1,7 @@
 /** The types of the generated tables of methods and fields. */
 import type { RpcMethod } from '../calls/rpc/types.js';
 
-/**
- * Every property but `staysEncoded` comes from the proto options documented at the end of kv.proto.
- */
+/** Every property but `staysEncoded` comes from the protos. See proto-markers.mjs. */
 export interface Method extends RpcMethod {
   /** The names of the messages. */
   readonly request: string;

@@ -105,14 +105,51 @@ it('rejects a stated 0 or empty value that a node would take for an absent field
       'WatchRequest.key',
       'ListsPopRequest.count',
       'SetsScanRequest.pattern',
+      'ListsRemoveRequest.count',
+      'HashesSetRequest.ttlMs',
+      'ScanRange.limit',
+      'LockClaim.ttlMs',
+      'MergeGroupRequest.group',
     ]),
   );
   for (const { type, name, kind } of rejecting) {
-    const zeros = { string: [''], bytes: ['', new Uint8Array()] }[kind] ?? [0, -1];
-    const problem = zeros[0] === '' ? 'must not be empty' : 'must be an integer from 1';
+    const [problem, ...zeros] = {
+      string: ['must not be empty', ''],
+      bytes: ['must not be empty', '', new Uint8Array()],
+      int64: ['must not be 0', 0, -0],
+    }[kind] ?? ['must be an integer from 1', 0, -1];
     for (const zero of zeros) {
       expect(() => encode(type, { [name]: zero })).toThrow(`${type}.${name} ${problem}`);
     }
+  }
+});
+
+it('takes a negative number where only 0 is rejected', () => {
+  expect(echo('ListsRemoveRequest', { key: 'k', element: '', count: -2 }).count).toBe(-2);
+});
+
+/** An object whose fields, at any depth, are getters of its prototype, as in a class. */
+function withGetters(value) {
+  if (Array.isArray(value)) return value.map(withGetters);
+  if (typeof value !== 'object' || ArrayBuffer.isView(value)) return value;
+  const getters = Object.keys(value).map((name) => [name, { get: () => withGetters(value[name]) }]);
+  return Object.create(Object.defineProperties({}, Object.fromEntries(getters)));
+}
+
+it('reads the fields that a message inherits, but none from Object.prototype', () => {
+  const holds = (random) => {
+    for (const name of Object.keys(fields)) {
+      const given = randomMessage(random, name);
+      expect([name, encode(name, withGetters(given))]).toEqual([name, encode(name, given)]);
+    }
+  };
+  fc.assert(fc.property(fc.gen(), holds), { numRuns: 3, endOnFailure: true });
+  const request = { key: 'k', value: '' };
+  Object.defineProperty(Object.prototype, 'noTtl', { value: true, configurable: true });
+  try {
+    expect(Object.hasOwn(checkedRequest(typeOf('SetRequest'), request), 'noTtl')).toBe(false);
+  } finally {
+    delete Object.prototype.noTtl;
   }
 });
 

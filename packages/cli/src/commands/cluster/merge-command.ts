@@ -14,8 +14,9 @@ export async function merge(
   { shards, ...named }: MergeGroupRequest & { readonly shards: number },
   options: CallOptions,
 ): Promise<number> {
+  const request = { group: named.group || undefined, into: named.into || undefined };
   const start = async (): Promise<string> => {
-    const { group, into } = await withCluster(open, options, (api) => api.mergeGroup(named));
+    const { group, into } = await withCluster(open, options, (api) => api.mergeGroup(request));
     return `keys of shard ${group} move to shard ${into}`;
   };
   if (shards === 0) {

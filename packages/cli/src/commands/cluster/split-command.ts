@@ -12,9 +12,10 @@ import { CommandError, exitCodes } from '../../program/exit-codes.js';
 export async function split(
   open: OpenCluster,
   io: Io,
-  request: SplitGroupRequest,
+  given: SplitGroupRequest,
   options: CallOptions & SplitOptions,
 ): Promise<number> {
+  const request = { ...given, into: given.into || undefined };
   if (options.dryRun) {
     const plan = await withCluster(open, options, (api) => api.planSplit(request));
     const json = (): string => `${JSON.stringify(PlanSplitResponse.toJSON(plan), null, 2)}\n`;

@@ -854,7 +854,7 @@ export interface ScanRange {
   delimiter?: string | undefined;
   /** Omit the values. */
   keysOnly?: boolean | undefined;
-  /** Maximum number of keys to examine. 0 and values above 1,024 mean 1,024. */
+  /** Maximum number of keys to examine. The default and the maximum are 1,024. */
   limit?: number | undefined;
   /**
    * Also return collections, each with its type and an empty value. Without this or keysOnly they
@@ -939,8 +939,8 @@ export interface CountRange {
   /** End of the range, exclusive. Empty means no upper bound. */
   end?: string | undefined;
   /**
-   * Maximum number of keys that a page examines in each shard, so its count can be higher. 0 and
-   * values above 8,192 mean 8,192.
+   * Maximum number of keys that a page examines in each shard, so its count can be higher. The
+   * default and the maximum are 8,192.
    */
   limit?: number | undefined;
 }
@@ -1416,7 +1416,7 @@ export interface NodeResources {
 
 /** GetOverviewRequest selects the details of an overview. */
 export interface GetOverviewRequest {
-  /** The number of points in the history; at most 300. 0 means 1. */
+  /** The number of points in the history; at most 300, and 1 by default. */
   historySeconds?: number | undefined;
   /**
    * Includes the clients, prefixes, hottest and largest keys and slowest requests. The nodes then
@@ -2029,8 +2029,8 @@ export interface SplitGroupRequest {
    */
   group?: number | undefined;
   /**
-   * Number of groups among which the keys are divided, at least 2. If 0, a shard is split in two,
-   * and a group that owns all slots is split into one shard per node.
+   * Number of groups among which the keys are divided, at least 2. By default, a shard is split in
+   * two, and a group that owns all slots is split into one shard per node.
    */
   into?: number | undefined;
   /** Do not add the learned key groups to `cluster.key_groups` before splitting the only shard. */
@@ -2088,9 +2088,9 @@ export interface PlannedKeyGroup {
 
 /** MergeGroupRequest names the shard to merge and the one that receives its keys. */
 export interface MergeGroupRequest {
-  /** The shard that gives up its slots. If 0, the cluster picks one. */
+  /** The shard that gives up its slots. By default, the cluster picks one. */
   group?: number | undefined;
-  /** A shard whose slots are adjacent to those of `group`. If 0, the cluster picks one. */
+  /** A shard whose slots are adjacent to those of `group`. By default, the cluster picks one. */
   into?: number | undefined;
 }
 
@@ -2443,7 +2443,7 @@ export interface HashesSetRequest {
   key: string;
   /** Required. */
   fields: readonly FieldInput[];
-  /** The TTL of these fields. With 0 they do not expire. */
+  /** The TTL of these fields. By default, they do not expire. */
   ttlMs?: number | undefined;
   /** Existing fields keep their TTLs. Cannot be combined with `ttlMs`. */
   keepTtl?: boolean | undefined;
@@ -2700,7 +2700,7 @@ export interface ListsRemoveRequest {
   /** Required. */
   key: string;
   element: string | Uint8Array;
-  /** The most to remove, from the back if negative. 0 removes all. */
+  /** The most to remove, from the back if negative. Default: all. */
   count?: number | undefined;
   /** From 0 to 15. */
   database?: number | undefined;
@@ -3408,7 +3408,7 @@ export interface LockClaim {
   /** What observers see, such as the candidate's address; up to 256 bytes. */
   name?: string | undefined;
   /**
-   * How long the lock lasts without a renewal, in ms, up to 2^31 - 1. 0 means 10,000. Keep it
+   * How long the lock lasts without a renewal, in ms, up to 2^31 - 1; 10,000 by default. Keep it
    * short: others wait this long for a lock that a crashed holder, or a late copy of a retried
    * Acquire, has taken.
    */

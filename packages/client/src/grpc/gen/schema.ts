@@ -168,7 +168,7 @@ export const fields: Fields = {
   ],
   DeleteRequest: [
     {"number":1,"name":"key","kind":"string","isRequired":true},
-    {"number":8,"name":"ifRevision","kind":"uint64","isOptional":true},
+    {"number":8,"name":"ifRevision","kind":"uint64","isOptional":true,"isNonzero":true},
     {"number":9,"name":"returnPrevious","kind":"bool","isOptional":true},
   ],
   DeleteResponse: [
@@ -369,7 +369,7 @@ export const fields: Fields = {
     {"number":2,"name":"end","kind":"string"},
     {"number":3,"name":"delimiter","kind":"string"},
     {"number":4,"name":"keysOnly","kind":"bool"},
-    {"number":5,"name":"limit","kind":"uint32"},
+    {"number":5,"name":"limit","kind":"uint32","isNonzero":true},
     {"number":6,"name":"collections","kind":"bool","isOptional":true},
   ],
   ScanResponse: [
@@ -401,7 +401,7 @@ export const fields: Fields = {
   CountRange: [
     {"number":1,"name":"start","kind":"string"},
     {"number":2,"name":"end","kind":"string"},
-    {"number":5,"name":"limit","kind":"uint32"},
+    {"number":5,"name":"limit","kind":"uint32","isNonzero":true},
   ],
   CountResponse: [
     {"number":1,"name":"count","kind":"uint64"},
@@ -594,7 +594,7 @@ export const fields: Fields = {
     {"number":5,"name":"notices","kind":"string","isRepeated":true},
   ],
   GetOverviewRequest: [
-    {"number":1,"name":"historySeconds","kind":"uint32"},
+    {"number":1,"name":"historySeconds","kind":"uint32","isNonzero":true},
     {"number":2,"name":"samples","kind":"bool"},
   ],
   GetOverviewResponse: [
@@ -858,7 +858,7 @@ export const fields: Fields = {
   ],
   SplitGroupRequest: [
     {"number":1,"name":"group","kind":"uint32"},
-    {"number":2,"name":"into","kind":"uint32"},
+    {"number":2,"name":"into","kind":"uint32","isNonzero":true},
     {"number":3,"name":"ignoreLearned","kind":"bool","isOptional":true},
   ],
   SplitGroupResponse: [
@@ -866,7 +866,7 @@ export const fields: Fields = {
   ],
   PlanSplitRequest: [
     {"number":1,"name":"group","kind":"uint32"},
-    {"number":2,"name":"into","kind":"uint32"},
+    {"number":2,"name":"into","kind":"uint32","isNonzero":true},
     {"number":3,"name":"ignoreLearned","kind":"bool","isOptional":true},
   ],
   PlanSplitResponse: [
@@ -892,8 +892,8 @@ export const fields: Fields = {
     {"number":5,"name":"bytes","kind":"uint64"},
   ],
   MergeGroupRequest: [
-    {"number":1,"name":"group","kind":"uint32"},
-    {"number":2,"name":"into","kind":"uint32"},
+    {"number":1,"name":"group","kind":"uint32","isNonzero":true},
+    {"number":2,"name":"into","kind":"uint32","isNonzero":true},
   ],
   MergeGroupResponse: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -1057,7 +1057,7 @@ export const fields: Fields = {
   HashesSetRequest: [
     {"number":1,"name":"key","kind":"string","isRequired":true},
     {"number":2,"name":"fields","kind":"message","message":"Field","isRepeated":true,"isRequired":true},
-    {"number":3,"name":"ttlMs","kind":"uint64"},
+    {"number":3,"name":"ttlMs","kind":"uint64","isNonzero":true},
     {"number":4,"name":"keepTtl","kind":"bool"},
     {"number":5,"name":"ifAbsent","kind":"bool"},
     {"number":6,"name":"ifPresent","kind":"bool"},
@@ -1202,7 +1202,7 @@ export const fields: Fields = {
   ListsRemoveRequest: [
     {"number":1,"name":"key","kind":"string","isRequired":true},
     {"number":2,"name":"element","kind":"bytes","isRequired":true},
-    {"number":3,"name":"count","kind":"int64"},
+    {"number":3,"name":"count","kind":"int64","isNonzero":true},
     {"number":14,"name":"database","kind":"uint32"},
   ],
   ListsRemoveResponse: [
@@ -1608,7 +1608,7 @@ export const fields: Fields = {
     {"number":1,"name":"key","kind":"string","isRequired":true},
     {"number":2,"name":"owner","kind":"string","isRequired":true},
     {"number":3,"name":"name","kind":"string"},
-    {"number":4,"name":"ttlMs","kind":"uint64"},
+    {"number":4,"name":"ttlMs","kind":"uint64","isNonzero":true},
   ],
   AcquireResponse: [
     {"number":1,"name":"token","kind":"uint64"},

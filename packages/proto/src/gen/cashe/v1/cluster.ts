@@ -561,8 +561,8 @@ export interface SplitGroupRequest {
    */
   group: number;
   /**
-   * Number of groups among which the keys are divided, at least 2. If 0, a shard is split in two,
-   * and a group that owns all slots is split into one shard per node.
+   * Number of groups among which the keys are divided, at least 2. By default, a shard is split in
+   * two, and a group that owns all slots is split into one shard per node.
    */
   into: number;
   /** Do not add the learned key groups to `cluster.key_groups` before splitting the only shard. */
@@ -620,9 +620,9 @@ export interface SplitGroupResponse {
 
 /** MergeGroupRequest names the shard to merge and the one that receives its keys. */
 export interface MergeGroupRequest {
-  /** The shard that gives up its slots. If 0, the cluster picks one. */
+  /** The shard that gives up its slots. By default, the cluster picks one. */
   group: number;
-  /** A shard whose slots are adjacent to those of `group`. If 0, the cluster picks one. */
+  /** A shard whose slots are adjacent to those of `group`. By default, the cluster picks one. */
   into: number;
 }
 
@@ -972,7 +972,7 @@ export interface ConfigureNodeResponse {
 
 /** GetOverviewRequest selects the details of an overview. */
 export interface GetOverviewRequest {
-  /** The number of points in the history; at most 300. 0 means 1. */
+  /** The number of points in the history; at most 300, and 1 by default. */
   historySeconds: number;
   /**
    * Includes the clients, prefixes, hottest and largest keys and slowest requests. The nodes then

@@ -39,7 +39,7 @@ export interface HashesSetRequest {
   key: string;
   /** Required. */
   fields: Field[];
-  /** The TTL of these fields. With 0 they do not expire. */
+  /** The TTL of these fields. By default, they do not expire. */
   ttlMs: number;
   /** Existing fields keep their TTLs. Cannot be combined with `ttl_ms`. */
   keepTtl: boolean;
@@ -269,7 +269,7 @@ export interface ListsRemoveRequest {
   /** Required. */
   key: string;
   element: Uint8Array;
-  /** The most to remove, from the back if negative. 0 removes all. */
+  /** The most to remove, from the back if negative. Default: all. */
   count: number;
   /** From 0 to 15. */
   database: number;

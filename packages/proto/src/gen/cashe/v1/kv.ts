@@ -981,7 +981,7 @@ export interface ScanRange {
   delimiter: string;
   /** Omit the values. */
   keysOnly: boolean;
-  /** Maximum number of keys to examine. 0 and values above 1,024 mean 1,024. */
+  /** Maximum number of keys to examine. The default and the maximum are 1,024. */
   limit: number;
   /**
    * Also return collections, each with its type and an empty value. Without this or keys_only they
@@ -1091,8 +1091,8 @@ export interface CountRange {
   /** End of the range, exclusive. Empty means no upper bound. */
   end: string;
   /**
-   * Maximum number of keys that a page examines in each shard, so its count can be higher. 0 and
-   * values above 8,192 mean 8,192.
+   * Maximum number of keys that a page examines in each shard, so its count can be higher. The
+   * default and the maximum are 8,192.
    */
   limit: number;
 }
@@ -6143,8 +6143,12 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     if (message.cursor !== undefined) {
       writer.uint32(18).string(message.cursor);
     }
-    for (const v of message.slots) {
-      writer.uint32(160).uint32(v!);
+    if (message.slots.length !== 0) {
+      writer.uint32(162).fork();
+      for (const v of message.slots) {
+        writer.uint32(v);
+      }
+      writer.join();
     }
     if (message.keyEpoch !== undefined) {
       writer.uint32(168).uint64(message.keyEpoch);
@@ -6920,8 +6924,12 @@ export const CountResponse: MessageFns<CountResponse> = {
     if (message.cursor !== undefined) {
       writer.uint32(18).string(message.cursor);
     }
-    for (const v of message.slots) {
-      writer.uint32(160).uint32(v!);
+    if (message.slots.length !== 0) {
+      writer.uint32(162).fork();
+      for (const v of message.slots) {
+        writer.uint32(v);
+      }
+      writer.join();
     }
     if (message.keyEpoch !== undefined) {
       writer.uint32(168).uint64(message.keyEpoch);

@@ -19,7 +19,7 @@ export interface LockClaim {
   /** What observers see, such as the candidate's address; up to 256 bytes. */
   name: string;
   /**
-   * How long the lock lasts without a renewal, in ms, up to 2^31 - 1. 0 means 10,000. Keep it
+   * How long the lock lasts without a renewal, in ms, up to 2^31 - 1; 10,000 by default. Keep it
    * short: others wait this long for a lock that a crashed holder, or a late copy of a retried
    * Acquire, has taken.
    */

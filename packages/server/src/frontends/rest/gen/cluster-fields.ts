@@ -234,7 +234,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"notices","jsonName":"notices","kind":"string","isRepeated":true,"description":"Which of these needs attention soon, one sentence each. They do not make the node degraded."},
   ],
   GetOverviewRequest: [
-    {"name":"historySeconds","jsonName":"history_seconds","kind":"uint32","description":"The number of points in the history; at most 300. 0 means 1."},
+    {"name":"historySeconds","jsonName":"history_seconds","kind":"uint32","description":"The number of points in the history; at most 300, and 1 by default."},
     {"name":"samples","jsonName":"samples","kind":"bool","description":"Includes the clients, prefixes, hottest and largest keys and slowest requests. The nodes then scan their keys for the next minute."},
   ],
   GetOverviewResponse: [
@@ -498,7 +498,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
   ],
   SplitGroupRequest: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"Group 0 holds keys only until the first split, which migrates all of them to new groups. After merges into one shard, 0 stands for that shard."},
-    {"name":"into","jsonName":"into","kind":"uint32","description":"Number of groups among which the keys are divided, at least 2. If 0, a shard is split in two, and a group that owns all slots is split into one shard per node."},
+    {"name":"into","jsonName":"into","kind":"uint32","description":"Number of groups among which the keys are divided, at least 2. By default, a shard is split in two, and a group that owns all slots is split into one shard per node."},
     {"name":"ignoreLearned","jsonName":"ignore_learned","kind":"bool","isOptional":true,"description":"Do not add the learned key groups to `cluster.key_groups` before splitting the only shard."},
   ],
   SplitGroupResponse: [
@@ -532,8 +532,8 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"bytes","jsonName":"bytes","kind":"uint64"},
   ],
   MergeGroupRequest: [
-    {"name":"group","jsonName":"group","kind":"uint32","description":"The shard that gives up its slots. If 0, the cluster picks one."},
-    {"name":"into","jsonName":"into","kind":"uint32","description":"A shard whose slots are adjacent to those of `group`. If 0, the cluster picks one."},
+    {"name":"group","jsonName":"group","kind":"uint32","description":"The shard that gives up its slots. By default, the cluster picks one."},
+    {"name":"into","jsonName":"into","kind":"uint32","description":"A shard whose slots are adjacent to those of `group`. By default, the cluster picks one."},
   ],
   MergeGroupResponse: [
     {"name":"group","jsonName":"group","kind":"uint32","description":"The shard that gives up its slots."},
