@@ -461,7 +461,6 @@ export {
 export {
   chargeOfTags,
   exceedsOldTagLimits,
-  formatOfTags,
   keyBytesOf,
   type OpRejection,
   tagsError,

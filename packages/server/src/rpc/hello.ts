@@ -113,7 +113,7 @@ function releaseError({ formatVersionMax, nodeId }: PeerHello): string | undefin
   if (formatVersionMax >= BASE_FORMAT) return undefined;
   return (
     `VERSION_MISMATCH: node ${shownName(nodeId)} has log format ${formatVersionMax}, and this ` +
-    `release needs ${BASE_FORMAT}: first run 0.14.0 on all nodes, without ` +
+    `release needs ${BASE_FORMAT}: first run 0.15.0 on all nodes, without ` +
     'cluster.max_log_format, or stop them all and upgrade them together'
   );
 }

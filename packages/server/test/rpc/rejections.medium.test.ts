@@ -67,15 +67,15 @@ describe('a stream is rejected when its hello', () => {
   });
 
   it.each([
-    ['0.12.0', { protocolVersions: [1], logs: undefined }],
-    ['0.13.0', { protocolVersions: [1, 2] }],
-    ['0.14.0, held at the format of 0.13.0', { protocolVersions: [2] }],
-  ])('is from %s', async (_, old) => {
+    ['0.12.0', 23, { protocolVersions: [1], logs: undefined }],
+    ['0.13.0', 23, { protocolVersions: [1, 2] }],
+    ['0.14.0, or 0.15.0 held at its format', 24, { protocolVersions: [2] }],
+  ])('is from %s', async (_, formatVersionMax, old) => {
     const node = await nodes.start(1);
-    const hello = helloFrame(node, { ...old, formatVersionMax: 23 });
+    const hello = helloFrame(node, { ...old, formatVersionMax });
     const { details } = await endOfStream(node.port, [hello]);
     expect(details).toMatch(
-      /node n7 has log format 23, .* needs 24: first run 0.14.0 on all nodes/,
+      RegExp(`node n7 has log format ${formatVersionMax}, .* needs 25: first run 0.15.0 on all`),
     );
   });
 

@@ -9,7 +9,7 @@
  * because older peers are rejected and `cluster.max_log_format` goes no lower. A member's record
  * can be older until the member starts.
  */
-export const BASE_FORMAT = 24;
+export const BASE_FORMAT = 25;
 
 export const FeatureFormat = {
   // Up to BASE_FORMAT: stored entries of an older format are applied without these rules.
@@ -26,9 +26,6 @@ export const FeatureFormat = {
   checkedTtls: 20,
   /** Invalidating a tag also invalidates the wildcard tags of its prefixes. */
   wildcardTags: 23,
-
-  // Above BASE_FORMAT: an entry declares such a format only if it uses the feature.
-
   /** The meta group records what the configuration files last declared. */
   declaredConfiguration: 25,
   /** A `set` with a load token gives its key the load mark. */
@@ -37,4 +34,6 @@ export const FeatureFormat = {
   ttlShareWithoutCommands: 25,
   /** Under `volatile-lru`, an op that removes a TTL needs the room of a new key without one. */
   checkedTtlRemovals: 25,
+
+  // Above BASE_FORMAT: an entry declares such a format only if it uses the feature.
 } as const;

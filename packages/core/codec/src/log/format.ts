@@ -4,10 +4,8 @@
  */
 
 import { changeableSettings, formatOfSettings, settingNames } from '../cluster/settings.js';
-import { formatOfTags } from '../ops/key.js';
 import type { ControlOp } from '../types.js';
 import { BASE_FORMAT, FeatureFormat } from './feature-formats.js';
-import { movesTags } from './moved-keys.js';
 
 /** The format that added the placement of shard replicas on a subset of nodes. */
 const PLACES_FORMAT = 10;
@@ -32,15 +30,7 @@ export function formatOfGroups(groupCount: number): number {
  * same for ops.
  */
 export function formatVersionOf(control: ControlOp | undefined): number {
-  if (control?.kind === 'moveKeys' && movesTags(control.keys, needsRoomForLoadMark)) {
-    return FeatureFormat.loadMarks;
-  }
   if (control?.kind !== 'changeSettings') return BASE_FORMAT;
-  if (control.declares !== undefined) return FeatureFormat.declaredConfiguration;
   const { changes } = control;
   return formatOfSettings(changeableSettings.filter((name) => changes[name] !== undefined));
-}
-
-function needsRoomForLoadMark(tags: readonly string[]): boolean {
-  return formatOfTags(tags) === FeatureFormat.loadMarks;
 }

@@ -114,27 +114,6 @@ export class MovedKeysWriter {
   }
 }
 
-/** Whether the chunk has a key whose tags pass the test. */
-export function movesTags(bytes: Uint8Array, test: (tags: readonly string[]) => boolean): boolean {
-  return someKey(bytes, (fields) => {
-    const tags: string[] = [];
-    for (let field = fields.next(); field !== 0; field = fields.next()) {
-      if (field === 0x3a) tags.push(fields.string());
-      else fields.skip(field);
-    }
-    return test(tags);
-  });
-}
-
-function someKey(bytes: Uint8Array, test: (fields: WireReader) => boolean): boolean {
-  const reader = createReader(bytes);
-  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
-    if (tag !== 0x12) reader.skip(tag);
-    else if (test(createReader(bytes, reader.start(), reader.pos))) return true;
-  }
-  return false;
-}
-
 /**
  * Throws a CodecError for an unknown field or an invalid key. Log contents are decoded strictly, so
  * that all replicas read them identically.

@@ -9,9 +9,8 @@ import {
   TAG_OVERHEAD_BYTES,
   TAGS_MAX,
 } from '../limits.js';
-import { BASE_FORMAT, FeatureFormat } from '../log/feature-formats.js';
 import { isWellFormed, utf8Bytes } from '../wire/utf8.js';
-import { hasHiddenTag, hasLoadMark, withoutHiddenTag } from './hidden-tag.js';
+import { withoutHiddenTag } from './hidden-tag.js';
 
 /** The reason for a rejection: an error code and a human-readable message. */
 export interface OpRejection {
@@ -40,17 +39,6 @@ export function validateKey(key: string): OpRejection | undefined {
 /** Returns a validation error, or undefined if a key may have these tags. */
 export function tagsError(tags: readonly string[]): string | undefined {
   return limitError(withoutHiddenTag(tags));
-}
-
-/** Whether valid tags fit the limits only because the hidden tag does not count. */
-function needsRoomForHiddenTag(tags: readonly string[]): boolean {
-  if (tags.length <= FEW_TAGS_MAX || !hasHiddenTag(tags)) return false;
-  return limitError(tags) !== undefined;
-}
-
-/** Returns the oldest log format in which valid tags fit the limits. */
-export function formatOfTags(tags: readonly string[]): number {
-  return needsRoomForHiddenTag(tags) && hasLoadMark(tags) ? FeatureFormat.loadMarks : BASE_FORMAT;
 }
 
 function limitError(tags: readonly string[]): string | undefined {

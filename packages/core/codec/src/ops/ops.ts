@@ -7,9 +7,9 @@
 import { Code } from '../code.js';
 import type { Bytes } from '../commands/binary.js';
 import type { CommandRequest, QueryResult } from '../commands/request.js';
+import { BASE_FORMAT } from '../log/feature-formats.js';
 import { encodeStep } from './gen/values.js';
 import { decodeStep, type IncrementInput } from './increment.js';
-import { formatOfTags } from './key.js';
 import { encodeScanRange, type RangeInput } from './scan.js';
 import { type ChangesQuery, encodeChangesQuery } from './watch.js';
 
@@ -94,6 +94,8 @@ export interface OpRule {
   /** Protobuf tag in `cashe.v1.Op`, below 256. It equals the first byte of its varint. */
   readonly tag: number;
   readonly does: OpsKind;
+  /** The log format that added the op, if that is above the base format. */
+  readonly format?: number;
   /** The fields that the op accepts in addition to its key, in field number order. */
   readonly takes: readonly OpField[];
   /** The write has no effect on a missing key and returns NOT_FOUND. */
@@ -200,11 +202,11 @@ export function isWrite(kind: OpKind): kind is WriteKind {
 }
 
 /**
- * Returns the log format that the op and its fields need. The leader rejects the op while a member
+ * Returns the log format that the op needs. The leader rejects the op while a member
  * lacks that format. Ops nested in a transaction are not included.
  */
 export function formatOf(op: Op): number {
-  return formatOfTags(op.tags);
+  return opRule(op.kind).format ?? BASE_FORMAT;
 }
 
 /** Returns an error if the op's fields are invalid in combination, otherwise undefined. */

@@ -11,6 +11,7 @@ import {
   VALUE_BYTES_MAX_MIN,
 } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
+import { withNewerOp } from '../support/newer-op.js';
 import {
   bytesField,
   bytesOf,
@@ -218,19 +219,16 @@ describe('the log format that a batch needs', () => {
     const decoded = decodeOps(writeBatchOf(...ops), { kind: 'write', limits });
     return decoded.kind === 'ops' ? decoded.format : undefined;
   };
-  const tags = [...Array.from({ length: 256 }, (_, at) => `${at}`), '<cashe-loaded>'];
-  const marked = bytesField(
-    12,
-    tags.flatMap((name) => textField(1, name)),
-  );
+  const newerTouch = touch(key, numberField(3, 5));
+  const newer = withNewerOp('touch');
 
   it('is the base format unless an op needs a newer one', () => {
-    expect(formatWith(goodSet, touch(key, numberField(3, 5)), goodDelete)).toBe(BASE_FORMAT);
-    expect(formatWith(goodSet, set(key, marked), goodDelete)).toBe(25);
+    expect(formatWith(goodSet, goodDelete)).toBe(BASE_FORMAT);
+    expect(formatWith(goodSet, newerTouch, goodDelete)).toBe(newer);
   });
 
   it('is not raised by rejected ops', () => {
-    expect(formatWith(goodSet, set(marked))).toBe(BASE_FORMAT);
+    expect(formatWith(goodSet, touch(numberField(3, 5)))).toBe(BASE_FORMAT);
   });
 
   it('is unknown for newer ops, whose error names the older node', () => {

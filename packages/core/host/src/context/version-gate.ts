@@ -9,10 +9,8 @@ import {
   type DecodedOp,
   type DecodedOps,
   decodeTransaction,
-  FeatureFormat,
   FORMAT_VERSION,
   formatOf,
-  type Settings,
 } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 
@@ -25,7 +23,7 @@ export function upgradeFirst({ nodeId }: NodeRecord): string {
 
 /** Returns the batch with those ops rejected that some member's release is too old to apply. */
 export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
-  if (olderThan(nodes, batch.format) === undefined) return withLoadMarks(batch, nodes);
+  if (olderThan(nodes, batch.format) === undefined) return batch;
   const rejections = [...batch.rejections];
   const ops = batch.ops.map((op, index) => {
     const older = op && olderThan(nodes, neededBy(op));
@@ -36,26 +34,7 @@ export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly Node
   rejections.sort((a, b) => a.index - b.index);
   // The other ops must be applied as they would be without the rejected ones.
   const format = Math.max(...ops.map((op) => (op === undefined ? BASE_FORMAT : neededBy(op))));
-  return withLoadMarks({ ...batch, ops, rejections, format }, nodes);
-}
-
-/** The format of its entry tells `apply` whether a loaded value gets the load mark. */
-function withLoadMarks<Batch extends Ops>(batch: Batch, nodes: readonly NodeRecord[]): Batch {
-  const format = FeatureFormat.loadMarks;
-  if (batch.format >= format) return batch;
-  const hasLoad = batch.ops.some((op) => op?.loadToken !== undefined);
-  return hasLoad && olderThan(nodes, format) === undefined ? { ...batch, format } : batch;
-}
-
-/**
- * The least format of an entry of key-value ops. Under `volatile-lru`, that format gives the shard
- * its share for keys with a TTL, and makes `apply` keep the other keys out of it. Any such entry
- * declares it, because the entries in flight may fill the cache.
- */
-export function ttlShareFormat(nodes: readonly NodeRecord[], { eviction }: Settings): number {
-  const format = FeatureFormat.checkedTtlRemovals;
-  const isUsed = eviction === 'volatile-lru' && olderThan(nodes, format) === undefined;
-  return isUsed ? format : BASE_FORMAT;
+  return { ...batch, ops, rejections, format };
 }
 
 /** The format version that an op needs, including the ops nested in a transaction. */

@@ -7,7 +7,7 @@ import type { LogIndex } from '@cashe/raft';
 import { type AccessGuard, TOKEN_UNKNOWN } from '../access/access-guard.js';
 import type { LoadGate } from '../caching/load-gate.js';
 import type { ReplicaContext, ReplicaView } from '../context/replica-context.js';
-import { knownToAll, ttlShareFormat } from '../context/version-gate.js';
+import { knownToAll } from '../context/version-gate.js';
 import { type EncodedEntry, encodeInParts } from '../writes/entry-parts.js';
 import {
   type BuiltEntry,
@@ -120,7 +120,7 @@ export class Proposer {
 
   /** Builds entries from the queued batches of the key-value API, and from control ops. */
   readonly takePlain = (): BuiltEntry[] =>
-    this.writes.take(this.#leader.limits, this.stamp, this.#permit, this.#formatMin);
+    this.writes.take(this.#leader.limits, this.stamp, this.#permit);
 
   readonly stamp = (roomBytes: number): EntryStamp => this.#leaderStamp.next(roomBytes);
 
@@ -130,9 +130,6 @@ export class Proposer {
     const known = knownToAll(access.permit(write), members);
     return caching.loads.admit(known);
   };
-
-  readonly #formatMin = (): number =>
-    ttlShareFormat(this.#context.members(), this.#leader.store.settings());
 
   /** Returns the index of the first entry, or 0 if the entries were held or rejected. */
   append(entries: readonly BuiltEntry[]): LogIndex {

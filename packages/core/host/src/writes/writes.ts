@@ -301,20 +301,18 @@ export class Writes {
    * Builds entries from the queue: batches are packed into as few as the limits allow, and each
    * control op (such as opening a session) gets its own. `permit` rejects forbidden ops. It
    * runs this late so that the current policy decides, not the one from when the batch arrived.
-   * An entry of batches declares at least `formatMin`.
    */
   take(
     limits: DerivedLimits,
     stamp: (roomBytes: number) => EntryStamp,
     permit: (write: QueuedWrite) => QueuedWrite,
-    formatMin?: () => number,
   ): BuiltEntry[] {
     const built = this.takeControls(stamp);
     while (built.length < this.#config.entriesPerStepMax) {
       const writes = this.#takeBatches(limits, permit);
       if (writes.length === 0) break;
       const used = writes.reduce((sum, write) => sum + sizeOf(write), HEADER_BYTES);
-      built.push(buildEntry(writes, undefined, stamp(limits.entryBytesMax - used), formatMin?.()));
+      built.push(buildEntry(writes, undefined, stamp(limits.entryBytesMax - used)));
     }
     return built;
   }
@@ -518,12 +516,10 @@ function buildEntry(
   writes: readonly QueuedWrite[],
   control: QueuedControl | undefined,
   stamp: EntryStamp,
-  formatMin = 0,
 ): BuiltEntry {
   const payload: EntryPayload = {
     header: {
       formatVersion: Math.max(
-        formatMin,
         formatVersionOf(control?.control),
         ...writes.map((write) => write.format),
       ),

@@ -4,16 +4,15 @@ import { BASE_FORMAT, Code, DecodedOp, deriveLimits, FORMAT_VERSION, opFor } fro
 import type { NodeRecord } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../../server/test/support/origins.js';
+import { withNewerOp } from '../../../codec/test/support/newer-op.js';
 import { commonFormat, knownToAll } from '../../src/context/version-gate.js';
 import { hostConfig } from '../../src/host-config.js';
 import { Writes } from '../../src/writes/writes.js';
 
 const value = new Uint8Array(1);
 const known = DecodedOp.of(opFor.set('a', value, 5));
-const loaded = DecodedOp.of({ ...opFor.set('b', value), loadToken: 'token' });
-/** A load mark in addition to a full list of tags needs format 25. */
-const allTags = Array.from({ length: 256 }, (_, at) => `tag ${at}`);
-const later = DecodedOp.of({ ...opFor.set('c', value), tags: [...allTags, '<cashe-loaded>'] });
+const later = DecodedOp.of(opFor.touch('c', 5));
+const newer = withNewerOp('touch');
 
 function members(...formats: readonly number[]): NodeRecord[] {
   return formats.map((formatVersionMax, at) => ({
@@ -31,15 +30,20 @@ function members(...formats: readonly number[]): NodeRecord[] {
 
 it('rejects only the op that some member could not apply', () => {
   const rejected = { index: 0, code: Code.TOO_LARGE, message: 'as before' };
-  const batch = { ops: [undefined, known, later], rejections: [rejected], format: 25, weight: 3 };
+  const batch = {
+    ops: [undefined, known, later],
+    rejections: [rejected],
+    format: newer,
+    weight: 3,
+  };
   const message = 'node n1 runs a release that does not know this: upgrade it first';
-  expect(knownToAll(batch, members(25, 24, 25))).toEqual({
+  expect(knownToAll(batch, members(newer, BASE_FORMAT, newer))).toEqual({
     ops: [undefined, known, undefined],
     rejections: [rejected, { index: 2, code: Code.INVALID_ARGUMENT, message }],
     format: BASE_FORMAT,
     weight: 3,
   });
-  expect(knownToAll(batch, members(25, 25, 25))).toBe(batch);
+  expect(knownToAll(batch, members(newer, newer, newer))).toBe(batch);
 });
 
 it('takes a member with an older record to support the base format', () => {
@@ -50,13 +54,6 @@ it('takes a member with an older record to support the base format', () => {
     25,
     FORMAT_VERSION,
   ]);
-});
-
-it('logs a loaded value in the format of load marks once all members have it', () => {
-  const batch = { ops: [known, loaded], rejections: [], format: BASE_FORMAT, weight: 2 };
-  expect(knownToAll(batch, members(25, 24))).toBe(batch);
-  expect(knownToAll(batch, members(25, 25)).format).toBe(25);
-  expect(knownToAll({ ...batch, ops: [known] }, members(25, 25)).format).toBe(BASE_FORMAT);
 });
 
 it('gives an entry the lowest format version that supports its ops', () => {
@@ -86,5 +83,5 @@ it('gives an entry the lowest format version that supports its ops', () => {
     return entry?.decoded.payload.header.formatVersion;
   };
   expect(formatWith(BASE_FORMAT)).toBe(BASE_FORMAT);
-  expect(formatWith(25)).toBe(25);
+  expect(formatWith(FORMAT_VERSION)).toBe(FORMAT_VERSION);
 });

@@ -5,7 +5,6 @@ import {
   type Declaration,
   type EntryPayload,
   encodeLibraries,
-  FeatureFormat,
   formatOfSettings,
   type LibraryTable,
   settingsInUse,
@@ -231,11 +230,7 @@ function headerOf(source: ScanSource): SnapshotHeader {
   const { high, low } = source.digests.sum();
   const settings = source.settings();
   return {
-    formatVersion: Math.max(
-      source.loggedFormat,
-      formatOfSettings(settingsInUse(settings)),
-      source.declaration() ? FeatureFormat.declaredConfiguration : 0,
-    ),
+    formatVersion: Math.max(source.loggedFormat, formatOfSettings(settingsInUse(settings))),
     groupId: genesis.groupId,
     hashSeed: genesis.hashSeed,
     appliedIndex: source.appliedIndex,

@@ -144,10 +144,10 @@ describe('a key with many tags', () => {
   const many = Array.from({ length: 256 }, (_, at) => `${at}`.padEnd(at === 0 ? 4096 : 0, '/'));
 
   it.each([
-    [BASE_FORMAT, many],
-    [BASE_FORMAT, [...many, '<cashe-stale-ms=1000>']],
-    [FeatureFormat.loadMarks, [...many, '<cashe-loaded>']],
-  ])('keeps them through a migration and a snapshot, which declare format %d', (format, tags) => {
+    ['no hidden tag', many],
+    ['a stale period', [...many, '<cashe-stale-ms=1000>']],
+    ['a load mark', [...many, '<cashe-loaded>']],
+  ])('keeps them and %s through a migration and a snapshot', (_, tags) => {
     const migration = new Migration();
     const { source, target } = migration;
     set(source, 'a', ...tags);
@@ -156,7 +156,7 @@ describe('a key with many tags', () => {
     const snapshot = snapshotOf(target.machine);
     const saved = new SavedEntries();
     saved.push(snapshot);
-    expect([migration.formatMax, saved.state.formatVersion]).toEqual([format, format]);
+    expect([migration.formatMax, saved.state.formatVersion]).toEqual([BASE_FORMAT, BASE_FORMAT]);
     const restored = restore([snapshot], target.machine.appliedIndex);
     checkInvariants(restored);
     expect(contentsOf(restored)).toEqual(contentsOf(source.machine));

@@ -3,7 +3,6 @@
  * the log.
  */
 import {
-  BASE_FORMAT,
   BinaryParts,
   type Bytes,
   type CollectionType,
@@ -11,7 +10,6 @@ import {
   EDITABLE_BYTES_MIN,
   EffectKind,
   encodeTags,
-  formatOfTags,
   INTEGER_MAX,
   KEY_BYTES_MAX,
   keyOfStored,
@@ -177,10 +175,6 @@ export class OverlayKeyspace implements Keyspace {
     const stored = this.#stored(key);
     const old = this.#overlay.lookup(stored, false);
     if (old === undefined) return false;
-    const format = formatOfTags(tags);
-    if (format > BASE_FORMAT) {
-      this.#user.requireFormat(format, 'a load mark on a key with so many tags');
-    }
     const copiedBytes = old.type === 'string' ? old.dataBytes : 0;
     this.#user.charge(STEPS_PER_EDIT * (1 + tags.length) + copiedBytes / BYTES_PER_STEP);
     const tagBytes = chargeOfTags(tags);

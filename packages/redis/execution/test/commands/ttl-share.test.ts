@@ -1,16 +1,7 @@
 // A full cache under `volatile-lru` serves locks and keys with a TTL, whichever API has filled it.
 
-import {
-  asLock,
-  Code,
-  encodeTransaction,
-  FeatureFormat,
-  FORMAT_VERSION,
-  type Op,
-  opFor,
-} from '@cashe/codec';
+import { asLock, Code, encodeTransaction, type Op, opFor } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
-import { announce } from '../../../../core/host/test/support/announce.js';
 import { set } from '../../../../core/host/test/support/host-client.js';
 import { startCommands } from '../support/command-client.js';
 
@@ -59,20 +50,6 @@ it.each(cases)('at its limit on %s, filled by %s, serves the TTLs of %s', async 
   expect(await served(to)).toEqual(['lock', 'session']);
 });
 
-it.each(apis)('keeps the old rule until all members are upgraded, then serves %s', async (api) => {
-  const { client, fill, leader, served, sim } = await start('bytes');
-  const older = sim.nodes.find((node) => node !== leader)!;
-  const olderFormat = FeatureFormat.ttlShareWithoutCommands - 1;
-  await announce(client, leader, older, olderFormat);
-  await fill('ops');
-  expect(await served('ops')).toEqual([]);
-  expect(leader.replica.store.loggedFormat).toBeLessThanOrEqual(olderFormat);
-
-  await announce(client, leader, older, FORMAT_VERSION);
-  expect(await served(api)).toEqual(['lock', 'session']);
-  await sim.converge();
-});
-
 const transaction = (...ops: Op[]): Op =>
   opFor.transaction(ops[0]!.key, encodeTransaction({ conditions: [], ops, elseOps: [] }));
 const step = { by: 1, initial: 0, min: 0, max: 9, renewTtl: true };
@@ -117,18 +94,5 @@ it.each(cases)('at its limit on %s, filled by %s, keeps TTLs of %s', async (limi
 
   await write('DEL lock session user:0 user:1');
   expect(await accepted()).toEqual(Object.keys(removals));
-  await sim.converge();
-});
-
-it('removes a TTL in a full cache until all members are upgraded', async () => {
-  const { accepts, client, fill, leader, sim } = await start('entries');
-  const older = sim.nodes.find((node) => node !== leader)!;
-  await announce(client, leader, older, FeatureFormat.checkedTtlRemovals - 1);
-  await fill('commands');
-  for (const key of ['old', 'new']) expect(await accepts(set(key, 'x', TTL_MS))).toBe(true);
-  expect(await accepts(opFor.touch('old', 0))).toBe(true);
-
-  await announce(client, leader, older, FORMAT_VERSION);
-  expect(await accepts(opFor.touch('new', 0))).toBe(false);
   await sim.converge();
 });

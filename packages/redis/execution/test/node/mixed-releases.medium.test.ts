@@ -2,25 +2,18 @@
 // rejected with that member's name. Other ops succeed, and the member receives no entry that it
 // cannot read. After the upgrade the op works.
 
-import {
-  BASE_FORMAT,
-  Code,
-  FORMAT_VERSION,
-  type Op,
-  tagged,
-  type WriteResponse,
-} from '@cashe/codec';
+import { BASE_FORMAT, Code, FORMAT_VERSION, opFor, type WriteResponse } from '@cashe/codec';
 import { decodeEntry } from '@cashe/store';
 import { expect, it } from '@jest/globals';
+import { withNewerOp } from '../../../../core/codec/test/support/newer-op.js';
 import { announce } from '../../../../core/host/test/support/announce.js';
 import { HostClient, set } from '../../../../core/host/test/support/host-client.js';
 import type { SimNode } from '../../../../core/host/test/support/sim-node.js';
 import { startCommands } from '../support/command-client.js';
 import { startCluster } from '../support/command-cluster.js';
 
-/** A load mark in addition to a full list of tags needs format 25. */
-const allTags = Array.from({ length: 256 }, (_, at) => `tag ${at}`);
-const later: Op = tagged(set('later', 'x'), [...allTags, '<cashe-loaded>']);
+const newer = withNewerOp('delete');
+const later = opFor.delete('later');
 
 /** Tracks the highest format version among the entries that the replica receives from now on. */
 function newestReceived({ replica }: SimNode): () => number {
@@ -69,7 +62,7 @@ it('under load, rejects only the new op until every member supports it', async (
     expect(response).toMatchObject({ code: Code.OK, exceptions: [] });
   }
   await sim.converge();
-  expect(newest()).toBe(25);
+  expect(newest()).toBe(newer);
   expect(sim.nodes.map(({ failure }) => failure)).toEqual([undefined, undefined, undefined]);
 });
 
