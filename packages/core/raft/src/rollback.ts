@@ -80,10 +80,7 @@ export function checkHeartbeat(
   checkHeldIndex(state, Math.max(heldIndex, message.leaderCommit));
   state.checkedTerm = state.currentTerm;
   if (state.lostIndex === 0) return;
-  // A leader on an older release does not say which index a replica that lost entries must reach
-  // (`caughtUpIndex`). Use its commit index instead, once that is beyond the lost entries.
-  const fallback = message.leaderCommit > state.lostIndex ? message.leaderCommit : 0;
-  const caughtUpIndex = message.caughtUpIndex ?? fallback;
+  const { caughtUpIndex = 0 } = message;
   const durableIndex = Math.min(verifiedIndex, state.log.persistedIndex);
   if (caughtUpIndex === 0 || durableIndex < Math.max(caughtUpIndex, state.ownHeldIndex)) return;
   state.lostIndex = 0;

@@ -56,12 +56,14 @@ describe('a rolled-back follower', () => {
     expect(responses).toMatchObject([{ success: false, rolledBack: true }]);
   });
 
-  it('recovers under a leader of an older release once that commits beyond the loss', () => {
+  it('recovers only when the leader names the index that it must reach', () => {
     const node = replica([1]);
     node.step(heartbeat(1, { leaderCommit: 2 }));
     node.step(appendRequest(1, 1, [entry(2, 1), entry(3, 2)], { from: 3 }));
     expect(node.raft.status().lostIndex).toBe(2);
     node.step(heartbeat(2, { from: 3, leaderCommit: 3 }));
+    expect(node.raft.status().lostIndex).toBe(2);
+    node.step(heartbeat(2, { from: 3, leaderCommit: 3, caughtUpIndex: 3 }));
     expect(node.raft.status().lostIndex).toBe(0);
   });
 
