@@ -77,9 +77,8 @@ export const closeOutboxSql: string = `IF NOT ${IS_OUTBOX_CLOSED} THEN
 /**
  * Statements for a block that has declared `one text`. They empty the old trigger functions before
  * the migration replaces the triggers. Those functions stay, because old dumps of single tables
- * refer to them, and so do the tables, because the migration of 0.10.0 fails without them. The
- * other functions become stubs, with which a pool of 0.10.0 starts, drops its results and caches no
- * more.
+ * refer to them, and so do the tables, because the migration of 0.10.0 fails without them. `poll`
+ * fails, so that a pool of 0.10.0 cannot take the empty outbox for a database without changes.
  */
 export const retireFormat1Sql: string = `${tablesSql}
 -- This repairs all tables at once, without a lock on any.
@@ -91,28 +90,9 @@ LOOP
     one, 'BEGIN RETURN NULL; END');
 END LOOP;
 
--- With the same id, each drain of those pools invalidates what they had cached.
-EXECUTE format($$CREATE OR REPLACE FUNCTION cashe.identity() RETURNS json LANGUAGE sql
-  RETURN json_build_object('id', %L, 'secret', '', 'format', 1, 'isReplica', pg_is_in_recovery(),
-    'retiredAt', %L)$$,
-  coalesce((SELECT nullif(id, '') FROM cashe.installation), 'retired'),
-  (SELECT extract(epoch FROM now()) FROM cashe.installation WHERE id <> ''));
-
 CREATE OR REPLACE FUNCTION cashe.poll(
   cluster_id text, checks_schema boolean, last_epoch uuid, last_snapshot pg_snapshot, checked text
-) RETURNS json LANGUAGE sql ${SAFE_PATH} AS $$
-  SELECT json_build_object('id', cashe.identity() ->> 'id', 'epoch', gen_random_uuid(),
-    'snapshot', '1:1:', 'checked', NULL, 'mustFlush', true, 'transactions', '{}', 'tables',
-      '[]'::json)
-$$;
-
--- A setting that differs at each call keeps results from being cached, and appears in the warning.
-CREATE OR REPLACE FUNCTION cashe.session() RETURNS json LANGUAGE sql ${SAFE_PATH} AS $$
-  SELECT json_build_object('hasTemporary', false, 'settings', json_build_object(
-    'schema "cashe", which needs @cashe/postgres 0.11 or later', gen_random_uuid()))
-$$;
-
-CREATE OR REPLACE FUNCTION cashe.assign(cluster_id text) RETURNS void LANGUAGE sql AS '';
-CREATE OR REPLACE FUNCTION cashe.acknowledge(cluster_id text, seen_epoch uuid, transactions xid8[])
-RETURNS void LANGUAGE sql AS '';
+) RETURNS json LANGUAGE plpgsql ${SAFE_PATH} AS $$ BEGIN
+  RAISE 'the schema "cashe" needs a newer release of @cashe/postgres';
+END $$;
 `;

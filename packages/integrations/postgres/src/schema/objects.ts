@@ -13,7 +13,7 @@ import { isRecorderSql, literal } from './sql.js';
 import { trackingSql, trackingViewsSql } from './tracking.js';
 
 /** Raise this with each release that changes an object, or `install` will not replace it. */
-export const REVISION = 3;
+export const REVISION = 4;
 
 /** Creates what is missing, and replaces all views and functions. */
 export const objectsSql: string = `${retireFormat1Sql}${relationsSql}${trackingViewsSql}${secretSql}

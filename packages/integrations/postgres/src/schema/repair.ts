@@ -99,10 +99,10 @@ LOOP
   END IF;
   EXECUTE format('DROP %s IF EXISTS %s CASCADE', broken.kind, broken.object);
 END LOOP;
--- Functions of release 0.11.0.
+-- Functions of earlier releases.
 FOR one IN SELECT oid::regprocedure FROM pg_proc WHERE pronamespace = 'cashe'::regnamespace
   AND proname IN ('covers_table', 'revoke_restored', 'has_hidden_rows', 'can_add_triggers',
-    'revoke_log', 'revoke_all', 'allow_dumps')
+    'revoke_log', 'revoke_all', 'allow_dumps', 'identity', 'session', 'assign', 'acknowledge')
 LOOP
   EXECUTE 'DROP FUNCTION ' || one;
 END LOOP;`;

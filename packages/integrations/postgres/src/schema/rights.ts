@@ -9,7 +9,7 @@ export const ON_SEARCH_PATH =
 /** For pools, for owners who track their own tables, and for the pools of format 1. */
 const GRANTED_FUNCTIONS = `'{read,maintain,describe,end_epoch,revision,allow,secure,log_size,
   track,untrack,track_keys,tables_to_track,prepare,tidy,recorder_of,recorder_source,keys_of,
-  is_up_to_date,identity,assign,poll,acknowledge,session}'::name[]`;
+  is_up_to_date,poll}'::name[]`;
 const VIEWS = ['recorders', 'log_triggers', 'possible_keys', 'tracked', 'trackable'];
 /** The views show only the catalog, and the log's digests are masked. */
 const READABLE = `'{${VIEWS},

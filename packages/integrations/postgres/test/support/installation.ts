@@ -10,10 +10,11 @@ import { NEVER_MS } from './application.js';
 import type { Server } from './servers.js';
 
 /**
- * What `install --print` printed in release 0.10.0 (format 1), 0.11.0 (format 2) or 0.12.0.
+ * What `install --print` printed in release 0.10.0 (format 1), 0.11.0 (format 2), 0.12.0
+ * or 0.15.0.
  * Releases 0.13.0 and 0.14.0 printed the same bytes as 0.12.0.
  */
-export const releasedMigration = (format: 1 | 2 | '2-0.12.0'): string =>
+export const releasedMigration = (format: 1 | 2 | '2-0.12.0' | '2-0.15.0'): string =>
   readFileSync(
     join(__dirname, `../../../../../test/fixtures/postgres-format-${format}.sql`),
     'utf8',

@@ -40,7 +40,7 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
   });
   afterEach(() => app.close());
 
-  it('migrates under load, for another owner, and keeps old pools running uncached', async () => {
+  it('migrates under load, for another owner, and stops the pools of 0.10.0', async () => {
     await app.sql(`${FORMAT_1} GRANT ALL ON products TO pool; SELECT cashe.allow('pool')`);
     const before = await oldPool(urlFor('pool'));
     expect(before).toMatchObject({ keeps: true, caches: true });
@@ -52,7 +52,8 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     await app.sql(install({ tables: ['notes'] }), urlFor('postgres'));
     isMigrating = false;
     await load;
-    expect(await oldPool(urlFor('pool'))).toEqual({ ...before, keeps: false, caches: false });
+    const poll = app.sql("SELECT cashe.poll('cluster', true, NULL, NULL, NULL)", urlFor('pool'));
+    await expect(poll).rejects.toThrow('needs a newer release');
     const { price } = await app.instance({}, { connectionString: urlFor('pool') });
     expect(await price.warm(1)).toBe(10 + writes);
     await writer.query(UPDATE);
@@ -72,11 +73,6 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     expect(errors).toEqual([expect.stringContaining('outdated')]);
     await app.sql(install());
     await eventually(() => price.warm(1));
-  });
-
-  it('caches without the identity of format 1', async () => {
-    await app.sql(`${install()} DROP FUNCTION cashe.identity()`);
-    expect(await (await app.instance()).price.warm(1)).toBe(10);
   });
 
   it('does not take an empty schema for old triggers', async () => {
@@ -111,7 +107,7 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     await app.sql(UPDATE);
     expect([await price(1), await price.isHit(1)]).toEqual([11, false]);
     expect(errors).toEqual([expect.stringContaining('faulty triggers')]);
-    expect(await oldPool()).toMatchObject({ format: 1, keeps: false, caches: false });
+    expect(await oldPool()).toMatchObject({ format: 1, keeps: false });
     await app.sql(install());
     await eventually(() => price.warm(1));
     await app.sql(UPDATE);
@@ -133,7 +129,7 @@ describe.each([15, 18] as const)('on PostgreSQL %i', (major) => {
     );
     for (const [n, url] of [copyUrl, app.url].entries()) {
       await app.sql(install(), url);
-      await app.sql(`SELECT cashe.assign('${n}'); ${UPDATE}`);
+      await app.sql(url === copyUrl ? `SELECT cashe.assign('${n}'); ${UPDATE}` : UPDATE);
       const arrived = `SELECT FROM products WHERE price = ${11 + n}`;
       await eventually(async () => expect(await app.sql(arrived, copyUrl)).toHaveLength(1));
     }

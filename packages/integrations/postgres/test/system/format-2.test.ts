@@ -1,4 +1,4 @@
-// A database that 0.11.0 to 0.14.0 has installed keeps working, and `install` upgrades all of it.
+// A database that 0.11.0 to 0.15.0 has installed keeps working, and `install` upgrades all of it.
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
@@ -19,11 +19,12 @@ const install = (options = {}) => migrationSql({ lockTimeoutMs: NEVER_MS, ...opt
 const update = (id: number) => `UPDATE products SET price = price + 1 WHERE id = ${id};`;
 
 describe.each([
-  ['0.11.0', 15],
-  ['0.11.0', 18],
-  ['0.12.0 to 0.14.0', 18],
-] as const)('%s on PostgreSQL %i', (release, major) => {
-  const RELEASED = releasedMigration(release === '0.11.0' ? 2 : '2-0.12.0');
+  ['0.11.0', 15, 2],
+  ['0.11.0', 18, 2],
+  ['0.12.0 to 0.14.0', 18, '2-0.12.0'],
+  ['0.15.0', 18, '2-0.15.0'],
+] as const)('%s on PostgreSQL %i', (release, major, fixture) => {
+  const RELEASED = releasedMigration(fixture);
   let server: Server;
   let app: Application;
 
