@@ -41,11 +41,7 @@ function build(home) {
   }
   const projects = packages.filter((folder) => fs.existsSync(join(home, folder, 'tsconfig.json')));
   run(join(root, 'node_modules/.bin/tsc'), [...flags, ...projects], home);
-  // Up to 0.14.0, this script is in the root's folder.
-  const script = ['packages/integrations/postgres', '.']
-    .map((folder) => join(home, folder, 'scripts/embed-parser.mjs'))
-    .find(fs.existsSync);
-  run(process.execPath, [script], home);
+  run(process.execPath, ['packages/integrations/postgres/scripts/embed-parser.mjs'], home);
 }
 
 if (!fs.existsSync(built)) {

@@ -543,7 +543,7 @@ export {
   type WatchQuery,
 } from './ops/watch.js';
 export { isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
-export { CLIENT_FLAGS, hasClientFlags, OUTDATED_CLIENT } from './session/client-flags.js';
+export { CLIENT_FLAGS } from './session/client-flags.js';
 export {
   decodeForwardRequest,
   decodeForwardResponse,

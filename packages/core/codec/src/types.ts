@@ -299,7 +299,7 @@ export interface ClientHello {
   readonly protocolVersions: readonly number[];
   readonly clusterId: string;
   readonly clientName: string;
-  /** A node serves only clients that set these four flags; see `CLIENT_FLAGS`. */
+  /** Only nodes of 0.15.0 read these four flags; see `CLIENT_FLAGS`. */
   readonly acceptsLargeMessages?: boolean;
   readonly knowsKeyGroups?: boolean;
   readonly runsAcrossShards?: boolean;

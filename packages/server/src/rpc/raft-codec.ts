@@ -118,9 +118,6 @@ const fieldOf = {
   pauseResponse: 21,
 } as const satisfies Record<StreamMessage['kind'], number>;
 
-/** A follower of 0.14.0 forwards all its reads unless the leader's heartbeats set this field. */
-const SERVES_READ_INDEX_FIELD = 9;
-
 const kindNumber = { normal: 1, configuration: 2, noop: 3 } as const satisfies Record<
   EntryKind,
   number
@@ -220,7 +217,6 @@ function writeBody(writer: WireWriter, message: StreamMessage): void {
       return;
     case 'heartbeatRequest':
       writeHeartbeatRequest(writer, message);
-      writer.bool(SERVES_READ_INDEX_FIELD, true);
       return;
     case 'heartbeatResponse':
       writeHeartbeatResponse(writer, message);

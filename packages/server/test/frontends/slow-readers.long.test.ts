@@ -2,7 +2,7 @@
 // must hold little more than the budget, and they must get every response once they read.
 import { connect as connectHttp2 } from 'node:http2';
 import { connect as connectTcp } from 'node:net';
-import { CLIENT_FLAGS, Consistency, encodeSessionRequest, OpsEncoder, opFor } from '@cashe/codec';
+import { Consistency, encodeSessionRequest, OpsEncoder, opFor } from '@cashe/codec';
 import { afterAll, afterEach, beforeAll, expect, it, jest } from '@jest/globals';
 import { OutputBudget } from '../../src/frontends/shared/output-budget.js';
 import { grpcMessage } from '../abuse/support/attacker.js';
@@ -64,7 +64,6 @@ function sessionRequests() {
   const hello = {
     kind: 'hello',
     protocolVersions: [1],
-    ...CLIENT_FLAGS,
     clusterId: '',
     clientName: '',
   };

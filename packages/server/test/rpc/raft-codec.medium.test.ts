@@ -187,7 +187,6 @@ function generatedKind(message: StreamMessage): GroupMessage['kind'] {
           ...message,
           clusterTimeMs: message.clusterTime,
           heldIndexes: message.heldIndexes ?? [],
-          servesReadIndex: true,
         },
       };
     case 'heartbeatResponse':

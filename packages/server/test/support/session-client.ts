@@ -1,6 +1,5 @@
 import { randomBytes } from 'node:crypto';
 import {
-  CLIENT_FLAGS,
   type ClientHello,
   decodeSessionResponse,
   encodeSessionRequest,
@@ -22,7 +21,6 @@ import { type ApiFixture, Messages } from './api-fixture.js';
 export const clientHello: ClientHello = {
   kind: 'hello',
   protocolVersions: [1],
-  ...CLIENT_FLAGS,
   clusterId: '',
   clientName: 'test',
 };

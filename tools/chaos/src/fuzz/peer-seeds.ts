@@ -100,7 +100,6 @@ function appendMessages(hello: PeerHello): readonly AppendEntriesRequest[] {
       commitIndex: 4,
       heldIndexes: [{ replicaId: 1, index: 4 }],
       caughtUpIndex: 4,
-      servesReadIndex: true,
     },
     readIndexRequest: { id: 1, logTimeMs: 11, recencyHints: [value], confirmsTerm: true },
     readIndexResponse: { id: 1, index: 4, clusterTimeMs: 11, wallMs: 12 },

@@ -1,6 +1,5 @@
 /** Valid messages for every client RPC, used as the fuzzer's seed corpus. */
 import { Buffer } from 'node:buffer';
-import { CLIENT_FLAGS } from '@cashe/codec';
 import {
   AddMemberRequest,
   ChangeSettingsRequest,
@@ -114,7 +113,7 @@ function sessionMessages(clusterId: string): readonly SessionRequest[] {
   const batch = { group: 1, session, remainingMs: 500, traceparent };
   const reading = { ...batch, consistency: 1 } as const;
   const kinds: Cases<SessionKind> = {
-    hello: { protocolVersions: [1], ...CLIENT_FLAGS, clusterId, clientName: 'fuzz' },
+    hello: { protocolVersions: [1], clusterId, clientName: 'fuzz' },
     open: { transmission: 1, group: 1, remainingMs: 500 },
     write: { ...batch, transmission: 2, sequence: 1, firstOutstanding: 1, ops: batches.writes },
     read: { ...reading, transmission: 3, ops: batches.reads, clientConfirms: true },

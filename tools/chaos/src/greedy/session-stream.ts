@@ -1,5 +1,4 @@
 /** A raw Session stream, for sending requests that the SDK never would. */
-import { CLIENT_FLAGS } from '@cashe/codec';
 import {
   Code,
   codeToJSON,
@@ -40,7 +39,7 @@ export class SessionStream {
     });
     this.#send({
       $case: 'hello',
-      value: { protocolVersions: [1], ...CLIENT_FLAGS, clusterId: '', clientName: '' },
+      value: { protocolVersions: [1], clusterId: '', clientName: '' },
     });
   }
 

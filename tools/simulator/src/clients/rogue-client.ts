@@ -4,13 +4,7 @@
  * once. Each batch must take effect at most once, and at most one batch per sequence number.
  */
 
-import {
-  CLIENT_FLAGS,
-  Code,
-  OpsEncoder,
-  type SessionResponse,
-  type WriteResponse,
-} from '@cashe/codec';
+import { Code, OpsEncoder, type SessionResponse, type WriteResponse } from '@cashe/codec';
 import type { Link } from '@cashe/engine';
 import type { SeededRandom } from '../environment/random.js';
 import type { World } from '../run/world.js';
@@ -163,7 +157,7 @@ export class RogueClient implements RunClient {
       onClosed: () => this.#links.delete(nodeId),
     });
     this.#links.set(nodeId, link);
-    const hello = { kind: 'hello', protocolVersions: [1], ...CLIENT_FLAGS, clusterId: '' } as const;
+    const hello = { kind: 'hello', protocolVersions: [1], clusterId: '' } as const;
     link.send({ ...hello, clientName: this.name });
     return link;
   }

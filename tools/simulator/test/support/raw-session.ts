@@ -2,7 +2,6 @@
 // the test chooses.
 
 import {
-  CLIENT_FLAGS,
   Code,
   type Op,
   OpsEncoder,
@@ -75,7 +74,7 @@ export class RawSession {
       onClosed: () => this.#links.delete(node.nodeId),
     });
     this.#links.set(node.nodeId, link);
-    const hello = { kind: 'hello', protocolVersions: [1], ...CLIENT_FLAGS, clusterId: '' } as const;
+    const hello = { kind: 'hello', protocolVersions: [1], clusterId: '' } as const;
     link.send({ ...hello, clientName: this.#name });
     return link;
   }

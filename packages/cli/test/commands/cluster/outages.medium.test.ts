@@ -147,7 +147,7 @@ describe('status', () => {
     const { code, out } = await run('status');
     expect(code).toBe(0);
     expect(out).toContain(
-      'splitting is held: an SDK that is too old to follow a split has connected\n' +
+      'splitting is held: another release has recorded a reason\n' +
         'to release it, check cashe split 0 --dry-run, ' +
         'then run cashe split 0 or cashe config set cluster.auto_split on\n',
     );

@@ -1,14 +1,11 @@
 /**
  * A hold is a reason to block automatic shard splits. A cluster with one shard is not split while
  * that would break a client. The metadata group stores the holds as a bit set in the `splitHolds`
- * setting; a new kind of hold takes the next free bit.
+ * setting; a new kind of hold takes the next free bit. Stored settings may have bits 1 and 2.
  */
 import type { Settings } from './settings.js';
 
 export const SplitHold = {
-  /** No node sets these two bits any more, but a stored one still holds splits. */
-  OLD_CLIENT: 1,
-  OLD_CLUSTER: 2,
   /** A member serves the Redis port, whose clients expect transactions across any keys. */
   REDIS_PORT: 4,
   /** A command, transaction or script has been atomic across slots, which needs a single shard. */
@@ -16,21 +13,19 @@ export const SplitHold = {
 } as const;
 
 const descriptions: ReadonlyMap<number, string> = new Map([
-  [SplitHold.OLD_CLIENT, 'an SDK that is too old to follow a split has connected'],
-  [SplitHold.OLD_CLUSTER, 'the cluster was created by a release whose SDK cannot follow a split'],
   [SplitHold.REDIS_PORT, 'a member serves the Redis port'],
   [SplitHold.SPANNED_SLOTS, 'a command, transaction or script has used keys of several slots'],
 ]);
 
 /**
- * Describes each reason in the bit set that blocks automatic splits. Bits that only a newer release
+ * Describes each reason in the bit set that blocks automatic splits. Bits that only another release
  * knows block splits too, and share one generic description.
  */
 export function describeSplitHolds(holds: number): string[] {
   const known = [...descriptions].filter(([bit]) => (holds & bit) !== 0);
   const phrases = known.map(([, phrase]) => phrase);
   const unknown = known.reduce((rest, [bit]) => rest & ~bit, holds);
-  return unknown === 0 ? phrases : [...phrases, 'a newer release has recorded a reason'];
+  return unknown === 0 ? phrases : [...phrases, 'another release has recorded a reason'];
 }
 
 /**

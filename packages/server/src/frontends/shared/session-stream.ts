@@ -10,9 +10,7 @@ import {
   CLIENT_NAME_BYTES_MAX,
   type ClientHello,
   Code,
-  hasClientFlags,
   type Origin,
-  OUTDATED_CLIENT,
   type ReadBatch,
   type ReadResponse,
   type SessionCall,
@@ -99,7 +97,6 @@ export class SessionStream {
   readonly #helloTimer: TimerHandle;
   #state: State = 'awaitingHello';
   #bytesMax = 0;
-  #isOutdated = false;
   #batchesInFlight = 0;
   #bytesInFlight = 0;
   readonly #readConcurrency: ReadConcurrency;
@@ -142,9 +139,6 @@ export class SessionStream {
     } else if (request.kind === 'terms') {
       const reports = this.#options.calls.terms(request.groups);
       this.#emit({ kind: 'terms', transmission: request.transmission, reports });
-    } else if (this.#isOutdated) {
-      // If the stream ended instead, an SDK would keep reconnecting and report only timeouts.
-      this.#emit(rejectedRequest(request, Code.INVALID_ARGUMENT, OUTDATED_CLIENT));
     } else if (request.kind !== 'read' || !this.#takesAsWait(request)) {
       this.#onBatch(request);
     }
@@ -257,7 +251,6 @@ export class SessionStream {
     } else {
       scheduler.cancel(this.#helloTimer);
       this.#state = 'open';
-      this.#isOutdated = !hasClientFlags(client);
       // A batch must always fit into the window, unless it is large enough to overdraw it.
       const batchBytesMax = Math.min(hello.limits.batchBytesMax, wholeEntryLimitsMax.batchBytesMax);
       this.#bytesMax = Math.max(limits.bytesMax, batchBytesMax);

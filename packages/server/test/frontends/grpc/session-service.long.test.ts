@@ -1,6 +1,6 @@
 // The Session stream over gRPC: hello, flow control, leader pushes, bad frames and output limits.
 
-import { CLIENT_FLAGS, Code, Outcome, type SessionResponse } from '@cashe/codec';
+import { Code, Outcome, type SessionResponse } from '@cashe/codec';
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import type { GrpcLimits } from '../../../src/config/grpc-limits.js';
@@ -87,19 +87,6 @@ describe('hello', () => {
     const error = await client.failure();
     expect(summary(error)).toEqual(['INVALID_ARGUMENT', 'INVALID_ARGUMENT', 'not_committed']);
     expect(error.details).toContain(details);
-  });
-
-  it.each(Object.keys(CLIENT_FLAGS))('without %s has every batch rejected', async (flag) => {
-    const client = await start();
-    client.send({ ...clientHello, [flag]: false });
-    expect(await client.messages.next()).toMatchObject({ kind: 'hello' });
-    expect(await client.messages.next()).toEqual(leader);
-    client.write(1);
-    expect(await client.messages.next()).toMatchObject({
-      code: Code.INVALID_ARGUMENT,
-      outcome: Outcome.NOT_COMMITTED,
-      message: expect.stringContaining('upgrade @cashe/client to 0.14.0'),
-    });
   });
 
   it('of a client of another cluster is CLUSTER_MISMATCH', async () => {

@@ -310,11 +310,7 @@ export interface HeartbeatRequest {
    * Set if the receiver's storage was rolled back. It may vote again once its log reaches this
    * index. 0 means that the leader cannot name the index yet.
    */
-  caughtUpIndex?:
-    | number
-    | undefined;
-  /** Always set. A follower of 0.14.0 sends no ReadIndexRequest without it. */
-  servesReadIndex: boolean;
+  caughtUpIndex?: number | undefined;
 }
 
 /** ReadIndexRequest asks the leader for a read index, on behalf of the reads that wait on a follower. */
@@ -2887,15 +2883,7 @@ export const AppendResponse: MessageFns<AppendResponse> = {
 };
 
 function createBaseHeartbeatRequest(): HeartbeatRequest {
-  return {
-    leaderCommit: 0,
-    readRound: 0,
-    clusterTimeMs: 0,
-    commitIndex: 0,
-    heldIndexes: [],
-    caughtUpIndex: undefined,
-    servesReadIndex: false,
-  };
+  return { leaderCommit: 0, readRound: 0, clusterTimeMs: 0, commitIndex: 0, heldIndexes: [], caughtUpIndex: undefined };
 }
 
 export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
@@ -2917,9 +2905,6 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     }
     if (message.caughtUpIndex !== undefined) {
       writer.uint32(48).uint64(message.caughtUpIndex);
-    }
-    if (message.servesReadIndex !== false) {
-      writer.uint32(72).bool(message.servesReadIndex);
     }
     return writer;
   },
@@ -2985,14 +2970,6 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
             message.caughtUpIndex = longToNumber(reader.uint64());
             continue;
           }
-          case 9: {
-            if (tag !== 72) {
-              break;
-            }
-
-            message.servesReadIndex = reader.bool();
-            continue;
-          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3037,11 +3014,6 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
         : isSet(object.caught_up_index)
         ? globalThis.Number(object.caught_up_index)
         : undefined,
-      servesReadIndex: isSet(object.servesReadIndex)
-        ? globalThis.Boolean(object.servesReadIndex)
-        : isSet(object.serves_read_index)
-        ? globalThis.Boolean(object.serves_read_index)
-        : false,
     };
   },
 
@@ -3065,9 +3037,6 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     if (message.caughtUpIndex !== undefined) {
       obj.caughtUpIndex = Math.round(message.caughtUpIndex);
     }
-    if (message.servesReadIndex !== false) {
-      obj.servesReadIndex = message.servesReadIndex;
-    }
     return obj;
   },
 
@@ -3082,7 +3051,6 @@ export const HeartbeatRequest: MessageFns<HeartbeatRequest> = {
     message.commitIndex = object.commitIndex ?? 0;
     message.heldIndexes = object.heldIndexes?.map((e) => HeldIndex.fromPartial(e)) || [];
     message.caughtUpIndex = object.caughtUpIndex ?? undefined;
-    message.servesReadIndex = object.servesReadIndex ?? false;
     return message;
   },
 };
