@@ -27,6 +27,7 @@ const releases = {
   'release-184dbaee': ['dependent'],
   'release-ed3e0f67': ['dependent'],
   'release-d5d79309': ['dependent', 'unique'],
+  'release-b28e5df4': ['dependent', 'declared'],
 };
 
 async function cashe(...args: string[]): Promise<string> {
@@ -96,8 +97,11 @@ describe.each(Object.entries(releases))('%s', (release, names) => {
       await withNode(pathOf('tagged'), async (client, endpoint) => {
         await cashe('restore', pathOf(`${name}.backup`), endpoint);
         // A restore leaves out the results of `cachedFunctions`, and the value whose TTL was the
-        // default of `getOrSet`, which ended an hour after the recording.
-        const leftOut = /-(price|banner):|:dependent:late string expiring/;
+        // default of `getOrSet`, which ended an hour after the recording. From 0.15.0 on, it
+        // leaves out all loaded values, which have the load mark.
+        const leftOut = names.includes('declared')
+          ? /-(price|banner):|:dependent:(late|stale|full) /
+          : /-(price|banner):|:dependent:late string expiring/;
         const restored = Object.entries(backup).filter((entry) => !leftOut.test(entry.join(' ')));
         expect(await contentsOf(client)).toEqual(Object.fromEntries(restored));
         await client.invalidateTag(ownTag('early', 0));

@@ -15,6 +15,7 @@ import { migrated, range } from './grouped-keys.js';
 import { keyedCalls, uniqueCalls, writeTagged } from './recorded-calls.js';
 import {
   churn,
+  overfill,
   writeDependent,
   writeEverything,
   writeGrouped,
@@ -40,6 +41,8 @@ type LastSteps = Partial<Pick<ReturnType<typeof decodeEntry>['header'], 'span' |
 
 interface Scenario {
   readonly hasRedisPort?: boolean;
+  /** Flags that an earlier start of the node lacked. */
+  readonly addedFlags?: readonly string[];
   /** Calls `backUp` at most once. Later writes are only in the log. The node is then killed. */
   write(
     client: Cashe,
@@ -211,6 +214,17 @@ const scenarios: Record<string, Scenario> = {
       return { unsplit, early, tail: await callsOf('tail') };
     },
   },
+  declared: {
+    addedFlags: ['--max-bytes=512KiB', '--eviction=volatile-lru'],
+    async write(client, run, backUp) {
+      // Otherwise the loaded values would have expired when the fixture is opened.
+      run('config', 'set', 'cache.ttl_after_restart', 'reset');
+      await writeLoaded(client, 'early');
+      await backUp();
+      await overfill(client);
+      await writeLoaded(client, 'tail');
+    },
+  },
   moving: {
     async write(client, run, _backUp, endpoint) {
       splitWithLastingRecords(run);
@@ -258,13 +272,14 @@ async function lastSteps(dataDir: string): Promise<LastSteps[]> {
 
 /** Writes `NAME/`, `NAME.json` and perhaps `NAME.backup` into `home`. */
 export async function record(home: string, name: string): Promise<void> {
-  const { hasRedisPort, write, isWanted } = scenarios[name];
+  const { hasRedisPort, addedFlags = [], write, isWanted } = scenarios[name];
   const redis = `127.0.0.1:${await freePorts(1)}`;
   const flags = hasRedisPort ? [`--redisaddr=${redis}`] : [];
   const dataDir = join(home, name);
   let backup: Contents = {};
   let responses: Recording['responses'];
   for (let attempt = 1; ; attempt++) {
+    if (addedFlags.length > 0) await withNode(dataDir, (client) => client.set('started', 'once'));
     await withNode(
       dataDir,
       async (client, endpoint, node) => {
@@ -277,6 +292,7 @@ export async function record(home: string, name: string): Promise<void> {
         await node.kill();
       },
       ...flags,
+      ...addedFlags,
     );
     if (isWanted?.(await lastSteps(dataDir)) ?? true) break;
     if (attempt === ATTEMPTS_MAX) throw new Error(`${name}: no kill came at the wanted moment`);
@@ -285,7 +301,7 @@ export async function record(home: string, name: string): Promise<void> {
   // Opening a directory changes it, so the release reads a copy.
   const copy = `${dataDir}.copy`;
   await cp(dataDir, copy, { recursive: true, filter: (path) => !path.includes('/lock-') });
-  const contents = await withNode(copy, contentsOf);
+  const contents = await withNode(copy, contentsOf, ...addedFlags);
   await rm(copy, { recursive: true });
   const states = statesIn(runCashe('verify', dataDir));
   const recording: Recording = { states, contents, backup, responses };

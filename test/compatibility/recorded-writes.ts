@@ -198,6 +198,17 @@ export async function writeDependent(cashe: Cashe, prefix: string): Promise<void
   expect(await cachedFunctions(cashe, prefix, 12).banner()).toBe('Lamp: 12');
 }
 
+/** Log format 25: a full shard without commands has a share for keys with a TTL, and keeps it. */
+export async function overfill(cashe: Cashe): Promise<void> {
+  const value = 'permanent'.padEnd(2_000);
+  const fill = async (): Promise<never> => {
+    for (let at = 0; ; at++) await cashe.set(`permanent:${at}`, value, { ttlMs: null });
+  };
+  await expect(fill()).rejects.toThrow(/no room/);
+  await cashe.set('in the share', value, { ttlMs: 50 * YEAR_MS });
+  await expect(cashe.touch('in the share', { ttlMs: null })).rejects.toThrow(/no room/);
+}
+
 /** A fixture has the results of exactly these functions, so never change their names. */
 export function cachedFunctions(cashe: Cashe, prefix: string, amount: number) {
   const options = { version: 1, ttlMs: YEAR_MS, near: false, storeInBackground: false } as const;
