@@ -191,10 +191,9 @@ export class GroupWatch {
     if (this.#isOver) return;
     this.#ports.send(query, Consistency.LINEARIZABLE, (response) => {
       if (this.#isOver) return;
-      const [result] = response.results;
-      if (response.code === Code.OK && result?.found === true) {
-        onResponse(decodeWatchPart(result.value));
-      } else if (!this.#givesUp(response.code === Code.OK && result ? result : response, sinceMs)) {
+      const failure = this.#failureOf(response);
+      if (failure === undefined) onResponse(decodeWatchPart(response.results[0]!.value));
+      else if (!this.#givesUp(failure, sinceMs)) {
         this.#ports.scheduler.after(RETRY_MS, () => this.#queryLeader(query, onResponse, sinceMs));
       }
     });
@@ -211,15 +210,24 @@ export class GroupWatch {
     this.#ports.send(query, consistency, (response) => {
       this.#polledMs = Number.POSITIVE_INFINITY;
       if (this.#isOver) return;
-      const [result] = response.results;
-      const succeeded = response.code === Code.OK && result?.found === true;
-      if (!succeeded)
-        this.#failed(response.code === Code.OK && result ? result : response, isLocal);
-      // The response may hold changes that must follow those of a group that is not watched yet.
-      else if (result.version > this.#ports.history().lastId) this.#failed(BEHIND, false);
+      const failure = this.#failureOf(response);
+      const result = response.results[0]!;
+      if (failure !== undefined) this.#failed(failure, isLocal && failure !== BEHIND);
       else if (this.#hasBegun) this.#onResponse(result.value, isLocal);
       else this.#begin(result.value, result.version);
     });
+  }
+
+  /**
+   * A response is of no use until this node knows the shard's latest move. Its changes may have to
+   * follow those of a group that is not watched yet, and watched keys may have returned to a shard
+   * that seems drained.
+   */
+  #failureOf(response: ReadResponse): OpRejection | undefined {
+    const [result] = response.results;
+    if (response.code !== Code.OK || result === undefined) return response;
+    if (!result.found) return result;
+    return result.version > this.#ports.history().lastId ? BEHIND : undefined;
   }
 
   #begin(bytes: Uint8Array, reshard: number): void {

@@ -59,8 +59,8 @@ interface WatchPorts {
 
 /**
  * The position of a group that no longer owns any watched key has a revision above this one: that
- * of `INTEGER_MAX` minus the id of the move that took the keys. Before the first merge a group is
- * drained only once, and the id is left out.
+ * of `INTEGER_MAX` minus the id of the move that took the keys. Positions that older
+ * releases issued before a cluster's first merge have the id 0, for the first such move.
  */
 const DRAINED_ABOVE: number = 2 ** 52;
 /** Position updates within this time are coalesced into one response. */
@@ -259,11 +259,7 @@ export class Watch {
     this.#drained.set(group, id);
     this.#ends.set(group, watch.position);
     watch.finish();
-    this.#queuePosition(group, this.#drainedAt(id));
-  }
-
-  #drainedAt(id: number): ChangePosition {
-    return { revision: INTEGER_MAX - (this.#history.hasMerged ? id : 0), ordinal: 0 };
+    this.#queuePosition(group, drainedAt(id));
   }
 
   /**
@@ -412,7 +408,7 @@ export class Watch {
   #takePositions(): Uint8Array {
     // Resend the final positions of dropped groups every time, because the SDK ignores a group's
     // position while it still has undelivered changes from that group.
-    for (const [group, id] of this.#drained) this.#pendingPositions.set(group, this.#drainedAt(id));
+    for (const [group, id] of this.#drained) this.#pendingPositions.set(group, drainedAt(id));
     const positions = Array.from(this.#pendingPositions, ([group, position]) => ({
       group,
       ...position,
@@ -455,4 +451,8 @@ export class Watch {
       next(true);
     });
   }
+}
+
+function drainedAt(id: number): ChangePosition {
+  return { revision: INTEGER_MAX - id, ordinal: 0 };
 }

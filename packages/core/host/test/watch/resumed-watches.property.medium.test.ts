@@ -38,7 +38,7 @@ function run(seed, isKey) {
     [6, () => pass(random.pick([1, 10, 300]))],
     [2, () => learn({ applied: Math.min(latest(), node.applied + random.pick([1, 9])) })],
     [1, () => learn({ reportedCount: shards.histories.at(-1).groups.count })],
-    [1, () => connect(random.pick([0, 0, 1, 2, 5]))],
+    [1, () => connect(random.pick([0, 0, 1, 2, 5, Infinity]))],
     [1, () => random.chance(0.5) && watcher.stop()],
     [1, () => (random.chance(0.3) ? Object.assign(watcher, { isHeld: true }) : watcher.release())],
   ].flatMap(([weight, event]) => Array(weight * random.pick([1, 3])).fill(event));
@@ -67,6 +67,6 @@ it.each([
 ])('a watch of %s gets each change once through splits, merges and reconnects', (_, isKey) => {
   void fc.assert(
     fc.property(fc.noShrink(fc.nat()), (seed) => run(seed, isKey)),
-    { examples: [[16], [331]], numRuns: 100 },
+    { examples: [[16], [331], [2147483636]], numRuns: 100 },
   );
 });

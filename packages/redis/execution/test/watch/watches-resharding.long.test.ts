@@ -281,8 +281,15 @@ describe('a watch during resharding', () => {
     for (const watcher of [all, one]) await watcher.at(sim.nodes[1]);
     await stop();
     await sim.time.run(1_000);
-    for (const watcher of [all, one]) expect(watcher.positions[0].revision).toBe(INTEGER_MAX);
+    for (const { positions } of [all, one]) expect(positions[0].revision).toBeGreaterThan(2 ** 52);
     for (const watcher of [all, one]) await watcher.at(sim.nodes[2]);
+    await sim.time.run(500);
+    // Older releases did not name the move in the position of a drained shard.
+    for (const watcher of [all, one]) {
+      const drained = watcher.positions.filter(({ revision }) => revision > 2 ** 52);
+      watcher.goOnFrom(drained.map((position) => ({ ...position, revision: INTEGER_MAX })));
+      await watcher.at(sim.nodes[0]);
+    }
     await sim.time.run(500);
     await check();
   });
