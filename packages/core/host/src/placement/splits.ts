@@ -63,8 +63,11 @@ export class Splits {
   readonly #joiningNodes: JoinWait;
   readonly #holds: HoldRecorder;
   #isEnding = false;
-  /** The nodes that could host shards at the last check, and since when that set is unchanged. */
-  #hosts = '';
+  /**
+   * The members that may host shards and have been seen to respond, and since when that set is
+   * unchanged. A node stays in it while it lags, or a busy cluster would never split.
+   */
+  #hosts: readonly string[] = [];
   #sinceMs = 0;
   /** Whether the split that is due cannot start, because a slot is too large to copy. */
   #lacksRoom = false;
@@ -137,12 +140,14 @@ export class Splits {
    */
   #grow(isBusy: boolean): void {
     const { clock, log, splitAfterMs } = this.#parts;
-    const known = this.#shardHosts()
-      .map(({ nodeUid }) => nodeUid)
-      .join();
+    const seen = new Set([...this.#hosts, ...this.#shardHosts().map(({ nodeUid }) => nodeUid)]);
+    const hosts = this.#meta.store.nodes().flatMap(({ cordoned, leaving, nodeUid }) => {
+      return seen.has(nodeUid) && !cordoned && !leaving ? nodeUid : [];
+    });
+    const known = hosts.join();
     const nowMs = clock.nowMs();
-    if (known !== this.#hosts) {
-      this.#hosts = known;
+    if (known !== this.#hosts.join()) {
+      this.#hosts = hosts;
       this.#lacksRoom = false;
       this.#sinceMs = nowMs;
     }
@@ -158,7 +163,7 @@ export class Splits {
       this.#lacksRoom = isTooLarge;
       if (response.result === 'rejected') {
         log.info('automatic split rejected', { group, reason: response.message });
-      } else if (known === this.#hosts) {
+      } else if (known === this.#hosts.join()) {
         // The set of nodes is unchanged, so the next split may start without another `splitAfterMs`
         // delay.
         this.#sinceMs = nowMs - splitAfterMs;

@@ -25,6 +25,18 @@ const setAutoSplit = (sim, autoSplit) =>
 
 const holdsOf = (node) => node.replica.store.settings().splitHolds;
 
+it('splits although a node keeps falling silent for a moment', async () => {
+  const { sim, joiner } = await start({ config: { splitAfterMs: 3_000 } });
+  await sim.join(joiner);
+  for (let round = 0; round < 10 && groupsOf(sim).count === 1; round++) {
+    await sim.time.run(1_900);
+    sim.isolate(joiner, true);
+    await sim.time.run(500);
+    sim.isolate(joiner, false);
+  }
+  expect(groupsOf(sim).count).toBeGreaterThan(1);
+});
+
 describe('cluster.auto_split', () => {
   it('holds splits for a follower, across a restart, until it is on', async () => {
     const { sim, follower, joiner } = await start();
