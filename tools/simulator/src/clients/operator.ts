@@ -145,7 +145,7 @@ export class Operator {
     } else if (isLate && (this.#isSplitDue(leader, records) || this.#isMergeDue(leader, records))) {
       // Splits and merges wait for pending replica moves, which a full shard may block.
       this.#letEvict(leader);
-    } else if (isLate && lacksRoomForKeyMove(leader, nodes)) {
+    } else if (isLate && lacksRoomForMove(leader, nodes)) {
       this.#enableEviction(leader);
     }
     for (const node of nodes) {
@@ -232,17 +232,26 @@ export class Operator {
   }
 }
 
-/** A move of keys needs one node with both shards, so it waits while their data is too large. */
-function lacksRoomForKeyMove({ replica }: SimulatedNode, nodes: readonly SimulatedNode[]): boolean {
-  const move = replica?.store.slots.keys.moves.move;
-  if (replica === undefined || move === undefined) return false;
-  const stats = [move.source, move.target].map((group) =>
-    currentLeader(nodes, group)?.replicaOf(group)?.store.stats(),
-  );
-  const exceeds = (field: 'entries' | 'bytes', max: number): boolean =>
-    max > 0 && stats.reduce((sum, one) => sum + (one?.[field] ?? 0), 0) > max;
-  const { entriesMax, bytesMax } = replica.store.settings();
-  return exceeds('entries', entriesMax) || exceeds('bytes', bytesMax);
+/**
+ * A merge or a move of keys needs one node with both shards. So it waits while the target's data
+ * fits on none of the source's nodes.
+ */
+function lacksRoomForMove(leader: SimulatedNode, nodes: readonly SimulatedNode[]): boolean {
+  const store = leader.replica?.store;
+  const split = store?.groups().split;
+  if (store === undefined || split === undefined) return false;
+  const { entriesMax, bytesMax } = store.settings();
+  const exceeds = (groups: ReadonlySet<number>, field: 'entries' | 'bytes', max: number) => {
+    const stats = [...groups].map((one) =>
+      currentLeader(nodes, one)?.replicaOf(one)?.store.stats(),
+    );
+    return max > 0 && stats.reduce((sum, one) => sum + (one?.[field] ?? 0), 0) > max;
+  };
+  return hostsAt(leader, split.group).every(({ nodeUid }) => {
+    const hosted = store.placement().filter((one) => one.nodeUid === nodeUid);
+    const groups = new Set([...hosted, ...split.parts].map(({ group }) => group));
+    return exceeds(groups, 'entries', entriesMax) || exceeds(groups, 'bytes', bytesMax);
+  });
 }
 
 function isAboveLimits(nodes: readonly SimulatedNode[], group: number): boolean {
