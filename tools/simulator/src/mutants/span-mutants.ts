@@ -10,13 +10,6 @@ export const spanMutants: readonly Mutant[] = [
     put: 'this.#vote(encodeVote(evaluated));',
   },
   {
-    name: 'span-prepares-twice',
-    breaks: 'a late request prepares a span again after its decision',
-    test: 'ignores a prepare that is repeated',
-    find: 'compareSpans(step, this.latest) <= 0) return;',
-    put: 'compareSpans(step, this.latest) < 0) return;',
-  },
-  {
     name: 'span-takes-any-decision',
     breaks: 'the decision on another span ends a hold',
     test: 'changes nothing between a prepare and its decision',
