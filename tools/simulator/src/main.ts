@@ -168,7 +168,7 @@ class Progress {
   }
 
   line(nowMs: number): string {
-    const { virtualMs, calls, unknown, undecided, faults } = this.#stats;
+    const { virtualMs, calls, unknown, staleResponses, undecided, faults } = this.#stats;
     const wallMs = Math.max(1, nowMs - this.#startMs);
     const perSecond = (this.#runs * 1000) / wallMs;
     const byKind = [...faults].sort(([one], [other]) => (one < other ? -1 : 1));
@@ -178,6 +178,7 @@ class Progress {
       `${this.#runs} runs, ${perSecond.toFixed(1)}/s`,
       `${(virtualMs / 3_600_000).toFixed(2)} h simulated, ${(virtualMs / wallMs).toFixed(0)}×`,
       `${calls} calls, ${unknown} unknown, ${undecided} undecided${describeSharding(this.#stats)}`,
+      `${staleResponses} stale responses discarded`,
       `${injected} faults: ${byKind.map(([kind, count]) => `${kind} ${count}`).join(' ')}`,
     ].join(' · ');
   }

@@ -204,9 +204,12 @@ class FreshCheck {
     const { transmission, revision, code } = response;
     const known = this.#pending.get(transmission);
     this.#pending.delete(transmission);
+    if (known === undefined || code !== Code.OK || revision >= known) return;
     // The client decides on an unconfirmed response, and `checkCall` checks what it returns.
-    if (known === undefined || response.unconfirmed !== undefined) return;
-    if (code !== Code.OK || revision >= known) return;
+    if (response.unconfirmed !== undefined) {
+      this.#world.groups.staleResponses += 1;
+      return;
+    }
     const text = `a read was served at revision ${revision}, but was sent after revision ${known}`;
     this.#world.fail(new SimulationFailure('safety', text));
   }

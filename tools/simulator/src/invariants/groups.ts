@@ -28,6 +28,8 @@ export interface WatchedGroup {
 export class Groups {
   /** Set once the operator has tried to cancel a split or merge. */
   mayReturnSlots = false;
+  /** Outdated responses to linearizable reads, which their clients must discard. */
+  staleResponses = 0;
   readonly #all: WatchedGroup[] = [];
   readonly meta: WatchedGroup;
   readonly commands: CommandLedger = new CommandLedger();

@@ -53,6 +53,7 @@ const momentFaultKinds = [
   'crashAtHandOff',
   'crashBetweenParts',
   'faultInSpan',
+  'strandLeader',
 ] as const;
 
 export type NetworkFaultKind = (typeof networkFaultKinds)[number];
@@ -73,6 +74,6 @@ export const faultKinds: readonly FaultKind[] = [
   ...diskFaultKinds,
   ...processFaultKinds,
   ...clockFaultKinds,
-  // Only runs with transactions across shards get this one.
-  ...momentFaultKinds.filter((kind) => kind !== 'faultInSpan'),
+  // These two are drawn separately.
+  ...momentFaultKinds.filter((kind) => kind !== 'faultInSpan' && kind !== 'strandLeader'),
 ];

@@ -9,6 +9,7 @@ import { crash, type Fault, type FaultContext, shuffled, startAgain } from './co
 import { crashAtHandOff } from './hand-off-fault.js';
 import type { MomentFaultKind } from './kinds.js';
 import { faultInSpan } from './span-fault.js';
+import { strandLeader } from './stranded-leader.js';
 import type { TrapEvent } from './traps.js';
 
 const SOON_MS = 60;
@@ -267,6 +268,7 @@ export const momentFaults: Readonly<Record<MomentFaultKind, Fault>> = {
   crashAtHandOff,
   crashBetweenParts,
   faultInSpan,
+  strandLeader,
   crashSnapshotSender: (context) => crashSnapshotEnd(context, 'from'),
   crashSnapshotReceiver: (context) =>
     context.random.chance(1 / 3) ? crashSnapshotEnd(context, 'to') : disturbInstall(context),

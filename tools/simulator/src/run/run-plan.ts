@@ -6,7 +6,7 @@ import { steadyLoad } from '../cli/steady-load.js';
 import type { SeededRandom } from '../environment/random.js';
 import { memorySwarm } from './memory.js';
 import { recoverySwarm } from './recovery.js';
-import { type Swarm, swarmOf } from './swarm.js';
+import { type Swarm, swarmOf, withStrandedLeaders } from './swarm.js';
 import { withSharding, withSlotHash } from './swarm-sharding.js';
 
 export interface RunPlan {
@@ -51,7 +51,8 @@ function drawnSwarm(random: SeededRandom, plan: RunPlan): Swarm {
   const drawn = swarmOf(random);
   if (plan.memory) return memorySwarm(random, steadyLoad(drawn));
   if (plan.recovery) return recoverySwarm(random, steadyLoad(drawn));
-  return plan.steady ? steadyLoad(drawn) : withSlotHash(plan.seed, withSharding(random, drawn));
+  if (plan.steady) return steadyLoad(drawn);
+  return withStrandedLeaders(random, withSlotHash(plan.seed, withSharding(random, drawn)));
 }
 
 /** Generates a configuration, and applies the plan's overrides to it. */

@@ -4,6 +4,8 @@ export interface RunStats {
   readonly events: number;
   readonly calls: number;
   readonly unknown: number;
+  /** See `Groups.staleResponses`. */
+  readonly staleResponses: number;
   readonly elections: number;
   /** Number of faults scheduled, whether injected or skipped. */
   readonly faultCount: number;
@@ -19,6 +21,7 @@ export const noStats: RunStats = {
   events: 0,
   calls: 0,
   unknown: 0,
+  staleResponses: 0,
   elections: 0,
   faultCount: 0,
   faults: new Map(),
@@ -32,6 +35,7 @@ export function addStats(one: RunStats, other: RunStats): RunStats {
     events: one.events + other.events,
     calls: one.calls + other.calls,
     unknown: one.unknown + other.unknown,
+    staleResponses: one.staleResponses + other.staleResponses,
     elections: one.elections + other.elections,
     faultCount: one.faultCount + other.faultCount,
     faults: addCounts(one.faults, other.faults),

@@ -280,6 +280,7 @@ export class Simulation implements World {
       events: this.time.events,
       calls: records.length,
       unknown: records.filter(({ outcome }) => outcome === 'unknown').length,
+      staleResponses: this.groups.staleResponses,
       elections: this.groups.elections,
       faultCount: this.#faultCount,
       faults: new Map<string, number>([

@@ -211,6 +211,13 @@ function withSpans(random: SeededRandom, swarm: Swarm): Swarm {
   return { ...swarm, faults, spanClients: random.pick([2, 6]), spanKeys: random.pick([6, 12]) };
 }
 
+/** In a third of all runs, about every fourth fault isolates a leader together with a client. */
+export function withStrandedLeaders(random: SeededRandom, swarm: Swarm): Swarm {
+  if (!random.chance(1 / 3)) return swarm;
+  const strandings = Array<FaultKind>(Math.ceil(swarm.faults.length / 4)).fill('strandLeader');
+  return { ...swarm, faults: [...swarm.faults, ...strandings] };
+}
+
 /** In a third of all runs, ordinary entries count as large, and are logged in parts. */
 function withParts(random: SeededRandom, swarm: Swarm): Swarm {
   if (!random.chance(1 / 3)) return swarm;
