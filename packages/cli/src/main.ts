@@ -212,14 +212,14 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
   const variables = process.env;
   const loaded = loadConfig({ flags, configFile, variables, terminal: io.stderrIsTerminal });
   await silence();
-  const [{ createLogger, startNode }, { serve }, { notifyStarted, processHost }] =
+  const [{ createProcessLogger, startNode }, { serve }, { notifyStarted, processHost }] =
     await Promise.all([
       import('@cashe/server/process'),
       import('./commands/serve/serve.js'),
       import('./commands/serve/process-host.js'),
     ]);
   const { options } = loaded;
-  const logger = createLogger({ ...options.log, nodeId: options.id, isJournal: writesToJournal() });
+  const logger = createProcessLogger({ ...options.log, nodeId: options.id, isJournal: writesToJournal() });
   const host = processHost();
   const start: StartNode = async (...args) => {
     const node = await startNode(...args);

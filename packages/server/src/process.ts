@@ -12,4 +12,4 @@ export {
   verifyDirectory,
 } from './node/offline/verify.js';
 export { startNode } from './node/start-node.js';
-export { createLogger } from './telemetry/log.js';
+export { createProcessLogger } from './telemetry/process-log.js';

@@ -37,7 +37,7 @@ export class RejoiningNode implements RunningNode {
         () => this.#current.closed,
         (error): ExitReason => {
           const { line: message, trace } = describeFailure(error);
-          log.error(`cannot start: ${message}`, { trace });
+          log.error('cannot start', { error: message, trace });
           return { kind: 'failed', message };
         },
       );

@@ -3,6 +3,7 @@
  * NAME.1, NAME.2 and so on. Winston's file transport is not used because it loses lines that arrive
  * during rotation (a fifth of a burst of 2,500).
  */
+import { appendFileSync, closeSync, constants, openSync } from 'node:fs';
 import { type FileHandle, open, rename, rm } from 'node:fs/promises';
 import { Writable } from 'node:stream';
 
@@ -22,8 +23,10 @@ interface LogFileOptions {
 export const LOG_FILE_MODE = 0o600;
 const modeOfOthers = 0o007;
 
-/** Maximum bytes queued for the disk; further lines are dropped and counted. */
-const queueBytesMax = 4 * 1024 * 1024;
+/** The most that a log queues for a slow disk or reader. Beyond it, lines are dropped and counted. */
+export const QUEUE_BYTES_MAX: number = 4 * 1024 * 1024;
+/** How long an exit waits for a slow disk or reader. */
+export const FLUSH_MS_MAX = 1_000;
 
 export class LogFile extends Writable {
   readonly #options: LogFileOptions;
@@ -35,6 +38,8 @@ export class LogFile extends Writable {
   /** A new file inherits the previous file's mode, in case an operator granted group access. */
   #mode = LOG_FILE_MODE;
   #draining: Promise<void> | undefined;
+  /** When the pending disk operation began. */
+  #busySinceMs = Number.POSITIVE_INFINITY;
 
   constructor(options: LogFileOptions) {
     super({ decodeStrings: true });
@@ -43,7 +48,7 @@ export class LogFile extends Writable {
 
   /** Queues the line and completes immediately, so that logging never waits for the disk. */
   override _write(line: Uint8Array, _encoding: string, done: (error?: Error) => void): void {
-    if (this.#queueBytes + line.length > queueBytesMax) this.#dropped += 1;
+    if (this.#queueBytes + line.length > QUEUE_BYTES_MAX) this.#dropped += 1;
     else {
       this.#queue.push(line);
       this.#queueBytes += line.length;
@@ -60,6 +65,21 @@ export class LogFile extends Writable {
     close().then(() => done(), done);
   }
 
+  /** Appends the queued lines before it returns, without rotating. It skips a disk that hangs. */
+  flushSync(): void {
+    if (this.#queue.length === 0 || performance.now() - this.#busySinceMs > FLUSH_MS_MAX) return;
+    const { O_APPEND, O_CREAT, O_NONBLOCK, O_WRONLY } = constants;
+    this.#queueBytes = 0;
+    try {
+      // Without O_NONBLOCK, a named pipe would wait for its reader.
+      const fd = openSync(this.#options.path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, this.#mode);
+      appendFileSync(fd, Buffer.concat(this.#queue.splice(0)));
+      closeSync(fd);
+    } catch {
+      // Standard error has the errors too.
+    }
+  }
+
   #startDraining(): void {
     if (this.#draining !== undefined) return;
     this.#draining = this.#drain()
@@ -68,14 +88,19 @@ export class LogFile extends Writable {
       })
       .finally(() => {
         this.#draining = undefined;
+        this.#busySinceMs = Number.POSITIVE_INFINITY;
         // A line may have been queued after #drain last checked.
         if (this.#queue.length > 0 && !this.destroyed) this.#startDraining();
       });
   }
 
   async #drain(): Promise<void> {
+    // A line stays queued while its caller runs, so that `flushSync` has it if the caller exits.
+    await Promise.resolve();
     while (this.#queue.length > 0 && !this.destroyed) {
-      const handle = this.#handle ?? (await this.#open('a'));
+      this.#busySinceMs = performance.now();
+      const handle = this.#handle ?? (await this.#open());
+      if (this.#queue.length === 0) return;
       const batch = this.#nextBatch();
       if (batch.length === 0) {
         await this.#rotate(handle);
@@ -101,8 +126,8 @@ export class LogFile extends Writable {
     return Buffer.concat(this.#queue.splice(0, count));
   }
 
-  async #open(flags: 'a' | 'w'): Promise<FileHandle> {
-    const handle = await open(this.#options.path, flags, this.#mode);
+  async #open(): Promise<FileHandle> {
+    const handle = await open(this.#options.path, 'a', this.#mode);
     this.#handle = handle;
     const stats = await handle.stat();
     this.#fileBytes = stats.size;
@@ -127,7 +152,7 @@ export class LogFile extends Writable {
         if (error.code !== 'ENOENT') throw error;
       });
     }
-    await this.#open('w');
+    await this.#open();
   }
 
   #reportDropped(): void {

@@ -10,7 +10,7 @@ import type { Logger } from '@cashe/host';
 import { createLogger as createWinston, format, transports, type Logger as Winston } from 'winston';
 import { ConfigError } from '../config/errors.js';
 import type { LogFormat, LogLevel } from '../config/options.js';
-import { LOG_FILE_MODE, LogFile } from './log-file.js';
+import { FLUSH_MS_MAX, LOG_FILE_MODE, LogFile } from './log-file.js';
 
 export interface LoggerOptions {
   readonly level: LogLevel;
@@ -42,6 +42,8 @@ export interface NodeLogger extends Logger {
   setLogLevel(level: LogLevel): void;
   /** Flushes the files, waiting at most a second. Nothing may be logged afterwards. */
   close(): Promise<void>;
+  /** Writes the files' queued lines before it returns. It is for a process that is exiting. */
+  flushFilesSync(): void;
 }
 
 /**
@@ -65,13 +67,12 @@ type Fields = Readonly<Record<string, unknown>>;
 
 /** In place of a file's path, this means standard error. */
 const STREAM = '-';
-const flushMsMax = 1_000;
 const syslogPriorities: Readonly<Record<string, number>> = { error: 3, warn: 4, info: 6, debug: 7 };
 
 /** Throws ConfigError if a log file cannot be written. */
 export function createLogger(options: LoggerOptions): NodeLogger {
   const stream = streamTransport(options);
-  // With a log file, errors also go to standard error, which is synchronous and survives a crash.
+  // With a log file, errors also go to standard error, where a service manager shows them.
   if ((options.file ?? STREAM) !== STREAM) stream.level = 'error';
   const winston = winstonOf(options, options.level);
   winston.add(stream);
@@ -116,6 +117,9 @@ export function createLogger(options: LoggerOptions): NodeLogger {
       winston.level = level;
     },
     close: () => flushed(files),
+    flushFilesSync: () => {
+      for (const file of files) file.flushSync();
+    },
   };
 }
 
@@ -194,7 +198,7 @@ function flushed(files: readonly LogFile[]): Promise<void> {
     .filter((file) => !file.destroyed)
     .map((file) => new Promise<void>((resolve) => file.end(resolve)));
   return new Promise((resolve) => {
-    const timer = setTimeout(resolve, flushMsMax);
+    const timer = setTimeout(resolve, FLUSH_MS_MAX);
     Promise.all(finished).then(() => {
       clearTimeout(timer);
       resolve();

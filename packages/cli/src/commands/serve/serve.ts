@@ -28,7 +28,7 @@ export interface ServeHost {
   nowMs(): number;
   /** Starts a timer and returns a function that cancels it. */
   after(ms: number, run: () => void): () => void;
-  /** Exits the process immediately. */
+  /** Writes what the log still holds, and exits. Nothing else runs meanwhile. */
   exit(code: number): void;
 }
 
@@ -45,8 +45,24 @@ type Started =
   | { readonly kind: 'started'; readonly node: RunningNode }
   | { readonly kind: 'notStarted'; readonly error: unknown };
 
-/** Resolves to the exit code when the node has stopped. */
+/** Resolves to the exit code when the node has stopped. Every exit logs its reason first. */
 export async function serve(
+  loaded: Loaded,
+  startNode: StartNode,
+  logger: Logger,
+  host: ServeHost,
+): Promise<number> {
+  const crash = (error: unknown): number => {
+    const { line, trace } = describeFailure(error);
+    logger.error('stopping at once: an error was not caught', { error: line, trace });
+    host.exit(1);
+    return 1;
+  };
+  host.onUncaught(crash);
+  return run(loaded, startNode, logger, host).catch(crash);
+}
+
+async function run(
   loaded: Loaded,
   startNode: StartNode,
   logger: Logger,
@@ -54,11 +70,6 @@ export async function serve(
 ): Promise<number> {
   const { options } = loaded;
   const stopRequest = stopRequested(host, logger);
-  host.onUncaught((error) => {
-    const { line, trace } = describeFailure(error);
-    logger.error('stopping at once: an error was not caught', { error: line, trace });
-    host.exit(1);
-  });
   logger.info('effective settings', effectiveSettings(loaded));
   for (const warning of loaded.warnings) logger.warn(warning);
   const starting = startNode(options, logger).then(
@@ -69,7 +80,7 @@ export async function serve(
   if (start.kind === 'late') return 0;
   if (start.kind === 'notStarted') {
     const { line, exitCode, trace } = describeFailure(start.error);
-    logger.error(`cannot start: ${line}`, { trace });
+    logger.error('cannot start', { error: line, trace });
     return exitCode;
   }
   const { node } = start;

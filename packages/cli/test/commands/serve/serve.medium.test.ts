@@ -189,16 +189,16 @@ describe('a start', () => {
   const inUse = coded('EADDRINUSE');
 
   it.each([
-    [new ConfigError({ key: '--capacity' }, 'differs'), 2, 'cannot start: --capacity: differs {}'],
-    [new LockedError('./data/raft0 is in use'), 1, 'cannot start: ./data/raft0 is in use {}'],
+    [new ConfigError({ key: '--capacity' }, 'differs'), 2, '--capacity: differs"}'],
+    [new LockedError('./data/raft0 is in use'), 1, './data/raft0 is in use"}'],
     [inUse, 1, 'the port is in use (listen EADDRINUSE'],
-    [new AddressInUseError('h:1', inUse), 1, 'cannot start: h:1 is in use by another process {}'],
-    [new BindError('h:1', coded('EACCES')), 1, 'cannot listen on h:1: permission denied {}'],
-    [new BindError('h:1', new Error('x')), 1, 'cannot listen on h:1: x {}'],
+    [new AddressInUseError('h:1', inUse), 1, 'h:1 is in use by another process"}'],
+    [new BindError('h:1', coded('EACCES')), 1, 'cannot listen on h:1: permission denied"}'],
+    [new BindError('h:1', new Error('x')), 1, 'cannot listen on h:1: x"}'],
   ])('fails: case %# exits with code and line', async (error, expected, line) => {
     const { code, logger } = served(() => Promise.reject(error));
     expect(await code).toBe(expected);
-    expect(logger.lines.at(-1)).toContain(line);
+    expect(logger.lines.at(-1)).toContain(`error cannot start {"error":"${line}`);
     expect(logger.lines.at(-1)).not.toContain('trace');
   });
 
@@ -234,6 +234,16 @@ describe('a start', () => {
 });
 
 describe('an uncaught error', () => {
+  it('is also one that the shutdown throws', async () => {
+    const { host, node, logger, code } = served();
+    node.stop = () => Promise.reject(new TypeError('y is undefined'));
+    await settle();
+    host.signal('SIGTERM');
+    await code;
+    expect(host.exits).toEqual([1]);
+    expect(logger.lines.at(-1)).toMatch(/^error stopping at once.*y is undefined/);
+  });
+
   it('is logged once and exits the process with 1', async () => {
     const { host, node, logger, code } = served();
     host.uncaught(new TypeError('x is undefined'));
