@@ -51,7 +51,7 @@ interface WatchPorts {
   /** Calls the listener when the groups may have changed; returns how to unsubscribe. */
   onTopology(listener: () => void): () => void;
   /** The quota on output that watchers have not accepted yet. */
-  readonly unsent: Quotas;
+  readonly unsent: Pick<Quotas, 'take' | 'give'>;
   read(batch: ReadBatch, origin: Origin, done: (response: ReadResponse) => void): void;
   /** Called when a gap is reported to the watcher. */
   onGap?(reason: GapReason): void;

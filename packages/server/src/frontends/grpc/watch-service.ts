@@ -10,10 +10,12 @@ import {
 import type { CallFailure } from '@cashe/engine/handlers';
 import { KVService } from '@cashe/proto';
 import type { MethodDefinition, ServerWritableStream } from '@grpc/grpc-js';
+import { streamOf } from '../../net/grpc-js/call-stream.js';
 import type { Dispatcher } from '../shared/dispatcher.js';
 import { watchKeys } from '../shared/key-watch.js';
 import type { PrincipalOf } from './principal.js';
 import { type Received, receivingBytes } from './received.js';
+import { responseStreamOf } from './response-stream.js';
 import { toStatus } from './status.js';
 import type { StreamGuard } from './stream-guard.js';
 
@@ -48,6 +50,7 @@ export function serveWatch(
           else call.write(marker ? Buffer.concat([shown, marker]) : shown, taken);
         },
         end,
+        drop: () => responseStreamOf(streamOf(call))?.drop(),
       });
       call.once('cancelled', stop);
     }

@@ -89,6 +89,7 @@ function begin(
         reject(new CallError(failure));
         events.end();
       },
+      drop: () => responseStreamOf(reply).drop(),
     });
     events.once('close', () => {
       stop();

@@ -16,12 +16,15 @@ import { Watch } from '@cashe/host';
 import { realScheduler } from '../../system/real-time.js';
 import type { Dispatcher } from './dispatcher.js';
 import { notInCluster } from './failure.js';
+import { WatchAccount } from './watch-account.js';
 
 interface KeyWatchSink {
   /** Sends an encoded WatchResponse and calls back once it is flushed to the client. */
   send(part: Uint8Array, taken: () => void): void;
   /** Ends the watch. The client can resume it on another node. */
   end(failure: CallFailure): void;
+  /** Ends the watch at once and discards its unsent events, because its client has stalled. */
+  drop(): void;
 }
 
 /** Starts the watch. Returns a function that stops it, to call when the client disconnects. */
@@ -43,6 +46,11 @@ export function watchKeys(
     return () => undefined;
   }
   const positions = positionsInCluster(query.positions, hello.clusterId) ?? [];
+  const account = new WatchAccount(output, caller.origin, () => {
+    stop();
+    reporters?.rejected('slowReader');
+    dispatcher.contain('watch', () => sink.drop());
+  });
   const ports = {
     clock: realClock,
     scheduler: realScheduler,
@@ -50,7 +58,7 @@ export function watchKeys(
     keyGroups: () => calls.hello()?.keyGroups,
     slotHistory: calls.slotHistory.bind(calls),
     onTopology: calls.onTopology.bind(calls),
-    unsent: output.quotas,
+    unsent: account,
     read: calls.read.bind(calls),
     onGap: (reason: GapReason) => reporters?.missed(reason),
   };
@@ -86,5 +94,8 @@ export function watchKeys(
     if (failure !== undefined) fail(failure);
   });
   watch.start();
-  return stop;
+  return () => {
+    stop();
+    account.close();
+  };
 }

@@ -7,7 +7,7 @@
 
 import type { Origin } from '@cashe/codec';
 import { FREE_BYTES, type OutputOwner, type OutputQuota } from '@cashe/frontend';
-import { type Clock, Quotas, type Scheduler, type TimerHandle } from '@cashe/host';
+import { type Clock, callerName, Quotas, type Scheduler, type TimerHandle } from '@cashe/host';
 
 /** Accounts that already have unsent output may fill only this part of the budget. */
 const AHEAD_PART = 3 / 4;
@@ -35,14 +35,26 @@ interface OutputBudgetOptions {
   readonly makeRoom?: ((bytes: number) => void) | undefined;
 }
 
+/** A connection, stream or call that has unsent output. */
+export interface Holder {
+  readonly origin: Origin;
+  readonly unsentBytes: number;
+  /** When the client last read something, or began to use the budget. */
+  readonly progressMs: number;
+  /** Ends it, and frees its output. */
+  drop(): void;
+}
+
 export class OutputBudget {
-  /** The bytes held per client. Watches charge it directly, because they can pause at any time. */
+  /** The bytes held per client. */
   readonly quotas: Quotas;
   readonly options: OutputBudgetOptions;
   /** The accounts that use the budget. */
-  readonly holders: Set<OutputAccount> = new Set();
+  readonly holders: Set<Holder> = new Set();
   /** The bytes that each waiting account needs, in order of arrival. */
   readonly waiters: Map<OutputAccount, number> = new Map();
+  /** The watches that have sent everything, and whose quota has refused more since the last sweep. */
+  readonly starved: Map<Holder, number> = new Map();
   #sweeper: TimerHandle | undefined;
 
   constructor(options: OutputBudgetOptions) {
@@ -70,6 +82,11 @@ export class OutputBudget {
 
   wait(account: OutputAccount, bytes: number): void {
     this.waiters.set(account, bytes);
+    this.#sweeper ??= this.options.scheduler.after(SWEEP_MS, () => this.#sweep());
+  }
+
+  starve(watch: Holder, bytes: number): void {
+    this.starved.set(watch, bytes);
     this.#sweeper ??= this.options.scheduler.after(SWEEP_MS, () => this.#sweep());
   }
 
@@ -105,19 +122,39 @@ export class OutputBudget {
     for (const account of stalled.sort((a, b) => b.unsentBytes - a.unsentBytes)) {
       if (this.waiters.size > 0) account.drop();
     }
+    this.#feedWatches(stalled);
     const { scheduler } = this.options;
     this.#sweeper =
       this.waiters.size === 0 ? undefined : scheduler.after(SWEEP_MS, () => this.#sweep());
   }
+
+  /**
+   * Frees what the starved watches need, from the readers that have stalled for longest. Those of
+   * other clients are dropped only if the whole budget is used up.
+   */
+  #feedWatches(stalled: Holder[]): void {
+    const wanted = new Map<string, number>();
+    for (const [{ origin }, bytes] of this.starved) {
+      wanted.set(callerName(origin), (wanted.get(callerName(origin)) ?? 0) + bytes);
+    }
+    this.starved.clear();
+    if (wanted.size === 0) return;
+    for (const holder of stalled.sort((a, b) => a.progressMs - b.progressMs)) {
+      if (!this.holders.has(holder)) continue;
+      const name = callerName(holder.origin);
+      const bytes = wanted.get(name) ?? 0;
+      wanted.set(name, bytes - holder.unsentBytes);
+      if (bytes > 0 || this.quotas.total >= this.options.bytesMax()) holder.drop();
+    }
+  }
 }
 
 /** The unsent output of one connection, stream or call. */
-export class OutputAccount implements OutputQuota {
+export class OutputAccount implements OutputQuota, Holder {
+  readonly origin: Origin;
   unsentBytes = 0;
-  /** When the client last read something, or began to use the budget. */
   progressMs = 0;
   readonly #budget: OutputBudget;
-  readonly #origin: Origin;
   readonly #owner: OutputOwner;
   #reservedBytes = 0;
   #chargedBytes = 0;
@@ -127,7 +164,7 @@ export class OutputAccount implements OutputQuota {
 
   constructor(budget: OutputBudget, origin: Origin, owner: OutputOwner) {
     this.#budget = budget;
-    this.#origin = origin;
+    this.origin = origin;
     this.#owner = owner;
   }
 
@@ -154,7 +191,7 @@ export class OutputAccount implements OutputQuota {
     this.#reservedBytes = 0;
     this.#charge(this.#chargedBytes - reserved);
     if (this.unsentBytes > FREE_BYTES) this.#wantedBytes = bytes;
-    else if (this.#budget.fitsAlone(this.#origin, bytes)) return true;
+    else if (this.#budget.fitsAlone(this.origin, bytes)) return true;
     else this.#budget.wait(this, bytes);
     if (bytes >= GARBAGE_BYTES_MIN) this.#budget.options.makeRoom?.(bytes);
     return false;
@@ -203,10 +240,10 @@ export class OutputAccount implements OutputQuota {
     if (bytes > 0) budget.holders.add(this);
     else budget.holders.delete(this);
     if (growth > 0) {
-      budget.quotas.add(this.#origin, growth);
+      budget.quotas.add(this.origin, growth);
       if (this.#reservedBytes === 0) budget.limitOverrun();
     } else if (growth < 0) {
-      budget.quotas.give(this.#origin, -growth);
+      budget.quotas.give(this.origin, -growth);
       budget.grant();
     }
   }

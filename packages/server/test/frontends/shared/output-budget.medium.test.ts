@@ -3,6 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { CallOutput } from '../../../src/frontends/shared/call-output.js';
 import { OutputBudget } from '../../../src/frontends/shared/output-budget.js';
+import { WatchAccount } from '../../../src/frontends/shared/watch-account.js';
 import { originOf } from '../../support/origins.js';
 
 const MIB = 1024 * 1024;
@@ -34,8 +35,76 @@ function start() {
     return { account, events, read };
   };
   const fill = () => Array.from({ length: 4 }, () => open()).filter(({ read }) => read(4 * MIB));
-  return { budget, pass, open, fill };
+  let watchCount = 0;
+  const watch = (principal = 'app') => {
+    const origin = { principal, address: `192.0.2.7:${++watchCount}` };
+    const watcher = { isDropped: false, take: (bytes) => account.take(origin, bytes) };
+    const account = new WatchAccount(budget, origin, () => {
+      watcher.isDropped = true;
+    });
+    return Object.assign(watcher, { give: (bytes) => account.give(origin, bytes) });
+  };
+  return { budget, pass, open, fill, watch };
 }
+
+describe('a watcher that has stopped reading', () => {
+  function stuck(watch, principal = 'app') {
+    return Array.from({ length: 32 }, () => watch(principal)).filter(({ take }) => take(MIB));
+  }
+
+  it('stays while nobody needs its memory, and while only another client is over quota', () => {
+    const { pass, watch } = start();
+    const idle = watch('other');
+    idle.take(MIB);
+    pass(60_000);
+    stuck(watch);
+    pass(250);
+    expect(idle.isDropped).toBe(false);
+  });
+
+  it('makes way for a watch of its client, if it has been stuck for longest', () => {
+    const { budget, pass, watch } = start();
+    const first = watch();
+    first.take(MIB);
+    pass(1);
+    const others = stuck(watch);
+    pass(1);
+    pass(60_000);
+    const healthy = watch();
+    expect(healthy.take(MIB)).toBe(false);
+    pass(250);
+    expect([first, ...others].filter(({ isDropped }) => isDropped)).toEqual([first]);
+    expect(healthy.take(MIB)).toBe(true);
+    // Its transport reports the discarded events afterwards.
+    first.give(MIB);
+    expect(budget.quotas.total).toBe((others.length + 1) * MIB);
+  });
+
+  it('and any other stalled reader never keep a watch or a read waiting', () => {
+    const holder = fc.tuple(fc.boolean(), fc.constantFrom('a', 'b', 'c'), fc.integer({ min: 1, max: 6 }));
+    let waits = 0;
+    fc.assert(
+      fc.property(fc.array(holder, { maxLength: 30, size: 'max' }), fc.boolean(), (holders, isWatch) => {
+        const { open, pass, watch } = start();
+        for (const [watches, name, mibs] of holders) {
+          if (watches) watch(name).take(mibs * MIB);
+          else {
+            const { account, read } = open(name);
+            if (!read(mibs * MIB)) account.close();
+          }
+        }
+        const attempt = isWatch ? watch('a').take : open('a').read;
+        for (let sweeps = 0; !attempt(2 * MIB); sweeps++) {
+          expect(sweeps).toBeLessThan(30);
+          waits += 1;
+          pass(250);
+        }
+      }),
+      { seed: 1, numRuns: 200 },
+    );
+    expect(waits).toBeGreaterThan(100);
+  });
+});
 
 describe('the output budget', () => {
   it('keeps a quarter for the clients that have read all their responses', () => {

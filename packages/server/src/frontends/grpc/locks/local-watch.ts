@@ -6,6 +6,7 @@ import { CallError, holderIn } from '@cashe/engine/handlers';
 import type { Authenticated } from '@cashe/frontend';
 import { realClock } from '@cashe/frontend/system';
 import type { Dispatcher } from '../../shared/dispatcher.js';
+import { overQuota } from '../../shared/failure.js';
 import { watchKeys } from '../../shared/key-watch.js';
 
 export class LocalWatch implements LockWatch<string> {
@@ -28,6 +29,10 @@ export class LocalWatch implements LockWatch<string> {
       },
       end: (failure) => {
         this.#error = new CallError(failure);
+        this.#close();
+      },
+      drop: () => {
+        this.#error = overQuota('the client has stopped reading');
         this.#close();
       },
     });

@@ -1,0 +1,53 @@
+import type { Origin } from '@cashe/codec';
+import type { Holder, OutputBudget } from './output-budget.js';
+
+/** The events that one watcher has not accepted yet. It has a fair-share quota of the budget. */
+export class WatchAccount implements Holder {
+  readonly origin: Origin;
+  unsentBytes = 0;
+  progressMs = 0;
+  readonly #budget: OutputBudget;
+  readonly #onDropped: () => void;
+
+  constructor(budget: OutputBudget, origin: Origin, onDropped: () => void) {
+    this.#budget = budget;
+    this.origin = origin;
+    this.#onDropped = onDropped;
+  }
+
+  /** If this returns false, the watch reads the events again later. */
+  take(origin: Origin, bytes: number): boolean {
+    const budget = this.#budget;
+    const isTaken = budget.quotas.take(origin, bytes);
+    if (this.unsentBytes === 0) {
+      if (isTaken) this.progressMs = budget.options.clock.nowMs();
+      else budget.starve(this, bytes);
+    }
+    if (!isTaken) return false;
+    this.unsentBytes += bytes;
+    budget.holders.add(this);
+    budget.starved.delete(this);
+    return true;
+  }
+
+  give(origin: Origin, bytes: number): void {
+    const budget = this.#budget;
+    // `close` has given everything back.
+    if (!budget.holders.has(this)) return;
+    this.unsentBytes -= bytes;
+    this.progressMs = budget.options.clock.nowMs();
+    if (this.unsentBytes === 0) budget.holders.delete(this);
+    budget.quotas.give(origin, bytes);
+    budget.grant();
+  }
+
+  drop(): void {
+    this.#onDropped();
+    this.close();
+  }
+
+  /** Call it when the client is gone. gRPC never completes the writes of a cancelled call. */
+  close(): void {
+    this.give(this.origin, this.unsentBytes);
+  }
+}
