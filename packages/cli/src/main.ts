@@ -219,7 +219,11 @@ async function serveHere(flags: Source, configFile: string | undefined, io: Io):
       import('./commands/serve/process-host.js'),
     ]);
   const { options } = loaded;
-  const logger = createProcessLogger({ ...options.log, nodeId: options.id, isJournal: writesToJournal() });
+  const logger = createProcessLogger({
+    ...options.log,
+    nodeId: options.id,
+    isJournal: writesToJournal(),
+  });
   const host = processHost();
   const start: StartNode = async (...args) => {
     const node = await startNode(...args);

@@ -3,10 +3,11 @@
  * not used: it hides why a bind failed, prints to the console and has no connection limit.
  */
 import { createServer, type Server as NetServer, type Socket } from 'node:net';
+import type { Origin } from '@cashe/codec';
 import { formatAddress, type HostPort } from '@cashe/frontend/address';
-import { Quotas } from '@cashe/host';
 import { AddressInUseError, BindError, errorCode } from '../system/errors.js';
 import { originOfSocket } from './connection-origins.js';
+import { type FileShare, fileShare } from './file-share.js';
 import { type ConnectionOptions, GrpcConnections } from './grpc-connections.js';
 import { hasOverlappingListener } from './port-probe.js';
 import { quietly } from './quietly.js';
@@ -19,11 +20,13 @@ interface BindOptions {
   readonly addresses: readonly HostPort[];
   /** Maximum connections per listen address. Each client address also has a fair-share quota. */
   readonly connectionsMax: number;
+  /** Each connection also takes a file from this share, which other ports may use too. */
+  readonly files?: FileShare | undefined;
   /**
-   * Called when connections are rejected because of the limit or a lack of file descriptors, at
-   * most once every 10 s per listen address.
+   * Called with the lower of the two limits when connections are rejected, at most once every 10 s
+   * per listen address.
    */
-  readonly onRefused: (address: string) => void;
+  readonly onRefused: (address: string, connectionsMax: number) => void;
 }
 
 export interface ListenOptions extends ConnectionOptions, Omit<BindOptions, 'connectionsMax'> {}
@@ -53,9 +56,9 @@ const freePortAttemptsMax = 8;
  */
 export async function listen(options: ListenOptions): Promise<ListeningPort> {
   const connections = new GrpcConnections(options);
-  const { addresses, limits, onRefused } = options;
+  const { addresses, files, limits, onRefused } = options;
   const { connectionsMax } = limits;
-  const bound = await bindAll({ addresses, connectionsMax, onRefused }, (socket) =>
+  const bound = await bindAll({ addresses, connectionsMax, files, onRefused }, (socket) =>
     connections.accept(socket),
   );
   return {
@@ -115,14 +118,15 @@ function bindOne(
 ): Promise<NetServer> {
   const address = formatAddress(host, port);
   return new Promise((resolve, reject) => {
-    const onRefused = quietly(() => options.onRefused(address));
-    const quotas = new Quotas('connections', () => options.connectionsMax);
+    const { connectionsMax, files } = options;
+    const lowerMax = Math.min(connectionsMax, files?.connectionsMax ?? connectionsMax);
+    const onRefused = quietly(() => options.onRefused(address, lowerMax));
+    const places = fileShare(connectionsMax);
     const isThreaded = typeof accept !== 'function';
     const socket = createServer({ noDelay: true, pauseOnConnect: isThreaded }, (connection) => {
       // The client is not authenticated yet, so the quota is per remote address.
-      const origin = originOfSocket(connection);
-      if (quotas.take(origin, 1)) {
-        const release = (): void => quotas.give(origin, 1);
+      const release = takeBoth(places, files, originOfSocket(connection));
+      if (release !== undefined) {
         if (isThreaded) accept.adopt(connection, release);
         else accept(connection.once('close', release));
       } else {
@@ -132,7 +136,7 @@ function bindOne(
         onRefused();
       }
     });
-    socket.maxConnections = options.connectionsMax;
+    socket.maxConnections = connectionsMax;
     socket.on('drop', () => {
       options.reject?.(undefined);
       onRefused();
@@ -149,6 +153,21 @@ function bindOne(
       resolve(socket);
     });
   });
+}
+
+function takeBoth(
+  places: FileShare,
+  files: FileShare | undefined,
+  origin: Origin,
+): (() => void) | undefined {
+  const givePlace = places.take(origin);
+  if (givePlace === undefined || files === undefined) return givePlace;
+  const giveFile = files.take(origin);
+  if (giveFile === undefined) return void givePlace();
+  return () => {
+    givePlace();
+    giveFile();
+  };
 }
 
 function portOf(socket: NetServer): number {

@@ -73,6 +73,8 @@ interface TrafficOptions {
   readonly watchesPerConnectionMax?: number;
   /** Each connection may have one stream of this method outside the limits on streams. */
   readonly freePath?: string;
+  /** If this returns false, the call is not served, and its connection is closed. */
+  readonly mayCall?: (origin: Origin, path: string) => boolean;
   readonly onRefused: (reason: TrafficRejection) => void;
   /** Called when a connection is closed because too many of its streams were reset. */
   readonly onClosing?: (origin: Origin, lastReason: TrafficRejection) => void;
@@ -197,6 +199,11 @@ export class TrafficGuard {
     const { session } = stream;
     if (session === undefined) return false;
     const connection = this.#connectionOf(session);
+    if (this.#options.mayCall?.(connection.origin, path) === false) {
+      stream.on('error', () => undefined); // The stream has no other error listener.
+      session.destroy();
+      return false;
+    }
     const { limits, freePath, watchPaths, watchesPerConnectionMax } = this.#options;
     const isFree = path === freePath && connection.freeStream === undefined;
     const isWatch = !isFree && watchPaths.includes(path);

@@ -28,12 +28,14 @@ import { createDispatcher, type Dispatcher } from '../frontends/shared/dispatche
 import type { Overview } from '../frontends/shared/overview/overview.js';
 import { defaultSubscriptionLimits } from '../frontends/shared/subscriptions/limits.js';
 import { Subscriptions } from '../frontends/shared/subscriptions/subscriptions.js';
+import { type FileShare, fileShare, ShareWithReserve } from '../net/file-share.js';
 import { type IoPool, ioPoolOf } from '../net/threads/pool.js';
 import type { TlsMaterial } from '../net/tls-material.js';
 import type { PubSub } from '../pubsub/pubsub.js';
 import { PeerTransport } from '../rpc/index.js';
 import { diskSpaceMeter } from '../system/disk-space.js';
 import { mappingsMax } from '../system/memory-limits.js';
+import { openFiles, openFilesMax } from '../system/open-files.js';
 import { realScheduler } from '../system/real-time.js';
 import { packageVersion } from '../system/version.js';
 import type { Activity } from '../telemetry/activity/activity.js';
@@ -46,12 +48,18 @@ import type { Relay } from '../wire/relay.js';
 import { AddressBook } from './address-book.js';
 import { type GenesisTerms, genesisTerms } from './bootstrap/records.js';
 import { Introductions } from './bootstrap/waiting-for-join.js';
+import { type FileBudget, fileBudget } from './file-budget.js';
 import { isRecovered } from './history/former-members.js';
 import { MemoryLedger, ownMemory } from './memory-ledger.js';
 import { NodeState } from './node-state.js';
 import { Reachability } from './reachability.js';
 import { ScriptReadiness } from './script-readiness.js';
-import { warnAtStart, warnOfFewMappings, warnOfMissingMemory } from './start-warnings.js';
+import {
+  warnAtStart,
+  warnOfFewFiles,
+  warnOfFewMappings,
+  warnOfMissingMemory,
+} from './start-warnings.js';
 import { createAccess, type NodeAccess } from './wiring/access.js';
 import { HttpPorts } from './wiring/http-ports.js';
 import { createOverview } from './wiring/overview.js';
@@ -61,7 +69,7 @@ import { createScriptEngine } from './wiring/scripts.js';
 import type { Storage } from './wiring/storage.js';
 import { Observation } from './wiring/telemetry.js';
 import { peerLimits, portTls } from './wiring/tls.js';
-import type { NodeTuning } from './wiring/tuning.js';
+import { type NodeTuning, storageSizes } from './wiring/tuning.js';
 
 /** Resources that are opened before the node is constructed, and that the node closes. */
 interface Owned {
@@ -84,6 +92,9 @@ export class NodeServices {
   readonly access: NodeAccess;
   readonly #dispatcher: Dispatcher;
   readonly #limits: GrpcLimits;
+  readonly #files: FileBudget;
+  /** All client ports share it. */
+  readonly #clientFiles: FileShare;
   readonly grpc: GrpcServer;
   readonly transport: PeerTransport;
   readonly pubsub: PubSub;
@@ -118,6 +129,14 @@ export class NodeServices {
     const memory = tuning.memory ?? nodeMemory(options.memoryBytes);
     this.memory = memory;
     const count = ioThreadCount(options.ioThreads, memory.bytes);
+    this.#files = fileBudget({
+      filesMax: openFilesMax() ?? Number.POSITIVE_INFINITY,
+      openFiles: openFiles() ?? 0,
+      memoryBytes: memory.bytes,
+      ioThreads: count,
+      sizes: storageSizes(options.raft, tuning.storage),
+    });
+    this.#clientFiles = fileShare(this.#files.clients);
     this.io = ioPoolOf({ count, log });
     this.ledger = new MemoryLedger(
       memory.bytes,
@@ -206,6 +225,7 @@ export class NodeServices {
       logger: log,
       tls: material,
       limits: transportLimits,
+      files: fileShare(this.#files.peers),
       peerRoutes: options.peerRoutes,
       isPaused: (nodeId) => this.state.cluster?.host.pauses.isPaused(nodeId) === true,
       random: Math.random,
@@ -241,6 +261,7 @@ export class NodeServices {
       log,
       tls,
       io: this.io,
+      files: new ShareWithReserve(this.#clientFiles, fileShare(this.#files.admins)),
     });
     this.scripts = createScriptEngine(log, memory.bytes, this.pubsub, () => this.redis);
     const scripts = new ScriptReadiness({ calls: this.calls, relay, log, engine: this.scripts });
@@ -281,6 +302,7 @@ export class NodeServices {
     warnOfMissingMemory(this.log, this.options.memoryBytes, nodeMemory().bytes);
     const heapBytesMax = Math.min(getHeapStatistics().heap_size_limit, this.memory.bytes);
     warnOfFewMappings(this.log, heapBytesMax, mappingsMax());
+    warnOfFewFiles(this.log, this.#files, this.#limits.connectionsMax);
     this.#timers = [
       realScheduler.every(HEALTH_SAMPLE_MS, () => this.#health.sample()),
       realScheduler.every(HEALTH_SAMPLE_MS, () => void this.#resources.sample()),
@@ -288,6 +310,7 @@ export class NodeServices {
       realScheduler.every(SATURATION_SAMPLE_MS, saturationCheck(this.log, this.io?.count ?? 0)),
     ];
     this.http = await HttpPorts.open({
+      files: { clients: this.#clientFiles, metrics: fileShare(this.#files.metrics) },
       options: this.options,
       log: this.log,
       dispatcher: this.#dispatcher,
@@ -321,6 +344,7 @@ export class NodeServices {
       commandLog: this.commandLog,
       facts: this.#facts,
       io: this.io,
+      files: this.#clientFiles,
       portLimits: this.#limits,
       tuning,
       isRecovered: () =>

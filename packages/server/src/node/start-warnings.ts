@@ -1,5 +1,6 @@
 import type { Logger } from '@cashe/host';
 import { insecureWarning } from '../config/listen.js';
+import type { FileBudget } from './file-budget.js';
 
 /** Node.js major versions that Cashe runs on but that no longer get security fixes. */
 const abandonedMajors: ReadonlySet<number> = new Set([20, 21, 23]);
@@ -35,6 +36,18 @@ export function warnOfMissingMemory(
 ): void {
   if (memoryBytes === undefined || memoryBytes <= availableBytes) return;
   log.warn('node.memory_bytes is more than the process can get', { memoryBytes, availableBytes });
+}
+
+/** Enough for the default limits of all client ports. */
+const SUGGESTED_FILES = 65_536;
+
+export function warnOfFewFiles(log: Logger, files: FileBudget, connectionsMax: number): void {
+  if (files.clients >= connectionsMax) return;
+  const suggested = Math.max(SUGGESTED_FILES, 2 * (connectionsMax + files.reserve));
+  log.warn('the limit on open files allows fewer connections than limits.connections_max', {
+    connectionsMax: files.clients,
+    remedy: `ulimit -n ${suggested}, or LimitNOFILE=${suggested} under systemd`,
+  });
 }
 
 /** Each page of V8's heap is a memory mapping of its own. */

@@ -1,5 +1,6 @@
 import { MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import type { Logger, Scheduler } from '@cashe/host';
+import type { FileShare } from '../net/file-share.js';
 import { type ConnectionLimits, defaultConnectionLimits } from '../net/limits.js';
 import { defaultTrafficLimits, type TrafficLimits } from '../net/traffic-guard.js';
 import type { LocalIdentity } from './hello.js';
@@ -109,6 +110,7 @@ export interface TransportOptions {
   /** The certificate for mutual TLS between peers, or undefined for plaintext. */
   readonly tls: PeerMaterial;
   readonly limits: TransportLimits;
+  readonly files?: FileShare | undefined;
   /** Overrides of advertised peer addresses, as a map from node id to host:port. */
   readonly peerRoutes: ReadonlyMap<string, string>;
   /** Whether the node has announced a pause, so that its silence is no failure. */

@@ -50,8 +50,8 @@ export class PeerServer {
   }
 
   async bind(addresses: readonly HostPort[]): Promise<number> {
-    const { limits, logger, tls } = this.#options;
-    const { connectionsMax, windowBytes } = limits;
+    const { files, limits, logger, tls } = this.#options;
+    const { windowBytes } = limits;
     const rejections = new RejectionLog(logger, 'raft');
     this.#listener = await listen({
       server: this.#server,
@@ -59,6 +59,7 @@ export class PeerServer {
       // The dialing peer normally renews its connection well before this extended age limit.
       limits: { ...limits, connectionAgeMs: limits.connectionAgeMs * PEER_AGE_FACTOR },
       addresses,
+      files,
       windowBytes,
       // This only frees the streams of vanished peers. The dialing node detects a broken connection
       // sooner, and knows whether the silence is an announced pause.
@@ -67,7 +68,7 @@ export class PeerServer {
         timeoutMs: limits.keepaliveTimeoutMs + PAUSE_MS_MAX,
       },
       onRejected: (rejection) => rejections.note(rejection),
-      onRefused: (address) => {
+      onRefused: (address, connectionsMax) => {
         logger.warn('peer connection rejected', { address, connectionsMax });
       },
     });

@@ -72,7 +72,11 @@ export class LogFile extends Writable {
     this.#queueBytes = 0;
     try {
       // Without O_NONBLOCK, a named pipe would wait for its reader.
-      const fd = openSync(this.#options.path, O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK, this.#mode);
+      const fd = openSync(
+        this.#options.path,
+        O_WRONLY | O_APPEND | O_CREAT | O_NONBLOCK,
+        this.#mode,
+      );
       appendFileSync(fd, Buffer.concat(this.#queue.splice(0)));
       closeSync(fd);
     } catch {

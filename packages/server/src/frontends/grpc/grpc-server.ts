@@ -9,6 +9,7 @@ import { Server, type ServerOptions } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../../config/grpc-limits.js';
 import { connectionOrigins } from '../../net/connection-origins.js';
 import { addErrorInfo } from '../../net/error-info.js';
+import type { ShareWithReserve } from '../../net/file-share.js';
 import { rejectCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
 import { listenOnThreads } from '../../net/grpc-threads/listen.js';
 import { type ListeningPort, type ListenOptions, listen } from '../../net/listener.js';
@@ -56,6 +57,8 @@ interface GrpcServerOptions {
   readonly tls?: PortTls | undefined;
   /** undefined: connections are served on the main thread. */
   readonly io?: IoPool | undefined;
+  /** Its reserve is for `adminPaths`. */
+  readonly files?: ShareWithReserve | undefined;
   /**
    * Relays calls to other members. Without it, this node serves only its own status and backups of
    * the groups that it leads.
@@ -68,6 +71,13 @@ interface GrpcServerOptions {
 /** Kept low because each backup stream reads the disk at full speed. */
 const backupStreamsMax = 4;
 
+/** The calls of operators, joining nodes and probes. Every SDK client watches the topology. */
+const adminPaths: ReadonlySet<string> = new Set(
+  [...Object.values(clusterDefinition), HealthService.check]
+    .filter((method) => method !== clusterDefinition.watchTopology)
+    .map(({ path }) => path),
+);
+
 export class GrpcServer {
   /** Serves the calls that other members relay to this node. */
   readonly serveRelayed: RelayHandler;
@@ -76,6 +86,7 @@ export class GrpcServer {
   readonly #log: Logger;
   readonly #tls: PortTls | undefined;
   readonly #io: IoPool | undefined;
+  readonly #files: ShareWithReserve | undefined;
   readonly #server: Server;
   readonly #sessions: SessionService;
   readonly #health: Health;
@@ -96,6 +107,7 @@ export class GrpcServer {
     this.#log = log;
     this.#tls = options.tls;
     this.#io = options.io;
+    this.#files = options.files;
     const originOf = callOrigins(this.#originOf);
     const principalOf = callPrincipals(dispatcher, originOf);
     this.#server = new Server(serverOptions(limits));
@@ -162,21 +174,19 @@ export class GrpcServer {
    */
   async bind(addresses: readonly HostPort[]): Promise<number> {
     const limits = this.#limits;
-    const { connectionsMax, windowBytes } = limits;
+    const { windowBytes } = limits;
     const rejections = new RejectionLog(this.#log, 'client', this.#dispatcher.reporters);
     const options: ListenOptions = {
       server: this.#server,
       tls: this.#tls,
       limits,
       addresses,
+      files: this.#files,
       windowBytes,
       keepalive: { intervalMs: limits.keepaliveMs, timeoutMs: limits.keepaliveTimeoutMs },
       onRejected: (rejection) => rejections.note(rejection),
       onAged: (connection, isRevoked) => this.#retire(connection, isRevoked),
-      onRefused: (address) => {
-        this.#dispatcher.reporters?.rejected('connections');
-        this.#log.warn('a connection was refused', { address, connectionsMax });
-      },
+      onRefused: (address, connectionsMax) => this.#onRefused({ address, connectionsMax }),
     };
     this.#listener = await (this.#io === undefined
       ? listen(options)
@@ -188,6 +198,11 @@ export class GrpcServer {
     return this.#listener.port;
   }
 
+  #onRefused(fields: Readonly<Record<string, unknown>>): void {
+    this.#dispatcher.reporters?.rejected('connections');
+    this.#log.warn('a connection was refused', fields);
+  }
+
   #retire(connection: object, isRevoked: boolean): void {
     this.#sessions.retire(connection, isRevoked);
     for (const guard of this.#guards) guard.endOn(connection, aged);
@@ -197,7 +212,14 @@ export class GrpcServer {
     const logRejection = quietly((reason: TrafficRejection) => {
       this.#log.warn('client stream reset', { reason });
     });
+    const files = this.#files;
+    const onRefused = quietly(() => this.#onRefused({ connectionsMax: files?.connectionsMax }));
     const guard = new TrafficGuard({
+      mayCall: (origin, path) => {
+        if (files?.isInReserve(origin) !== true || adminPaths.has(path)) return true;
+        onRefused();
+        return false;
+      },
       limits: this.#limits.traffic,
       originOf: this.#originOf,
       turns: this.#dispatcher,

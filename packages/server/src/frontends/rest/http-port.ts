@@ -13,6 +13,7 @@ import { type Logger, Quotas } from '@cashe/host';
 import { type FastifyInstance, fastify } from 'fastify';
 import { CertificateGuard, revokedText } from '../../net/certificate-guard.js';
 import { originOfSocket, remoteOf } from '../../net/connection-origins.js';
+import type { FileShare } from '../../net/file-share.js';
 import { HttpsGuard } from '../../net/https-guard.js';
 import { bindAll } from '../../net/listener.js';
 import { RejectionLog, type RejectionReporter } from '../../net/rejections.js';
@@ -32,6 +33,7 @@ export interface HttpTls {
 interface HttpPortOptions {
   readonly log: Logger;
   readonly limits: HttpLimits;
+  readonly files?: FileShare | undefined;
   /** undefined: plain HTTP. */
   readonly tls: HttpTls | undefined;
   /** Protection against requests from web pages. Default: the strictest policy. */
@@ -105,13 +107,13 @@ export class HttpPort {
    * with AddressInUseError or BindError, in which case no address stays bound.
    */
   async bind(addresses: readonly HostPort[]): Promise<number> {
-    const { limits, log, reporters } = this.#options;
-    const { connectionsMax } = limits;
-    const onRefused = (address: string): void => {
+    const { files, limits, log, reporters } = this.#options;
+    const onRefused = (address: string, connectionsMax: number): void => {
       reporters?.rejected('connections');
       log.warn('a connection was refused', { address, connectionsMax });
     };
-    const bound = await bindAll({ addresses, connectionsMax, onRefused }, (socket) => {
+    const { connectionsMax } = limits;
+    const bound = await bindAll({ addresses, connectionsMax, files, onRefused }, (socket) => {
       this.#openCount += 1;
       socket.once('close', () => {
         this.#openCount -= 1;

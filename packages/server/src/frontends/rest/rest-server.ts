@@ -1,7 +1,9 @@
 /** The REST frontend: creates the HTTP port and registers its routes. */
+
 import { Quotas } from '@cashe/host';
 import type { FastifyInstance, FastifyPluginCallback } from 'fastify';
 import { connectionOrigins } from '../../net/connection-origins.js';
+import type { FileShare } from '../../net/file-share.js';
 import { addBackupRoute } from './backup-route.js';
 import { addBatchRoute } from './batch-route.js';
 import type { BrowserPolicy } from './browser-guard.js';
@@ -30,6 +32,7 @@ import { addWatchRoute } from './watch-route.js';
 interface RestServerOptions {
   readonly node: RestNode;
   readonly httpLimits: HttpLimits;
+  readonly files?: FileShare | undefined;
   readonly limits: RestLimits;
   readonly tls: HttpTls | undefined;
   readonly browsers?: BrowserPolicy;
@@ -46,6 +49,7 @@ export function createRestServer(options: RestServerOptions): Promise<HttpPort> 
     log: node.log,
     reporters: node.dispatcher.reporters,
     limits: httpLimits,
+    files: options.files,
     tls,
     browsers: options.browsers,
     notFoundHint: options.compat ? undefined : compatHint,

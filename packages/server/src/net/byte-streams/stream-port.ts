@@ -4,6 +4,7 @@ import type { SocketPort, SocketProtocol } from '@cashe/frontend';
 import type { HostPort } from '@cashe/frontend/address';
 import type { Logger } from '@cashe/host';
 import { shareInputBuffer } from '../../node-internals/shared-input.js';
+import type { FileShare } from '../file-share.js';
 import type { ConnectionLimits } from '../limits.js';
 import { bindAll } from '../listener.js';
 import { type Rejection, RejectionLog, type RejectionReporter } from '../rejections.js';
@@ -19,6 +20,7 @@ interface StreamPortOptions {
   readonly log: Logger;
   readonly reporter: RejectionReporter | undefined;
   readonly limits: ConnectionLimits;
+  readonly files?: FileShare | undefined;
   readonly tls: PortTls | undefined;
   readonly io: IoPool | undefined;
 }
@@ -45,9 +47,8 @@ export class StreamPort implements SocketPort {
 
   /** Rejects with AddressInUseError or BindError. */
   async bind(addresses: readonly HostPort[]): Promise<number> {
-    const { limits, log, reporter } = this.#options;
-    const { connectionsMax } = limits;
-    const onRefused = (address: string): void => {
+    const { files, limits, log, reporter } = this.#options;
+    const onRefused = (address: string, connectionsMax: number): void => {
       reporter?.rejected('connections');
       log.warn('a connection was refused', { address, connectionsMax });
     };
@@ -57,7 +58,8 @@ export class StreamPort implements SocketPort {
     };
     this.#sockets ??= await this.#openSockets();
     const accept = this.#sockets instanceof SocketAcceptor ? this.#sockets.accept : this.#sockets;
-    const bound = await bindAll({ addresses, connectionsMax, onRefused, reject }, accept);
+    const { connectionsMax } = limits;
+    const bound = await bindAll({ addresses, connectionsMax, files, onRefused, reject }, accept);
     this.#listeners = [...this.#listeners, ...bound.sockets];
     return bound.port;
   }

@@ -9,6 +9,7 @@ import type { ChangedKeys } from '../../frontends/shared/changed-keys/changed-ke
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import type { Overview } from '../../frontends/shared/overview/overview.js';
 import type { Subscriptions } from '../../frontends/shared/subscriptions/subscriptions.js';
+import type { FileShare } from '../../net/file-share.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
 import type { PubSub } from '../../pubsub/pubsub.js';
 import type { PeerTransport } from '../../rpc/index.js';
@@ -23,6 +24,7 @@ import type { Observation } from './telemetry.js';
 interface HttpPortsOptions {
   readonly options: Pick<NodeOptions, 'http' | 'insecure' | 'limits' | 'peerRoutes'>;
   readonly log: Logger;
+  readonly files: { readonly clients: FileShare; readonly metrics: FileShare };
   readonly dispatcher: Dispatcher;
   readonly subscriptions: Subscriptions;
   readonly transport: Pick<PeerTransport, 'introduce' | 'admitAt' | 'relay'>;
@@ -97,7 +99,8 @@ async function openMetrics(ports: HttpPortsOptions): Promise<MetricsPort | undef
   const { openMetricsPort } = await import('./metrics.js');
   const open = options.insecure || material !== undefined;
   const { browsers } = options.http;
-  return await openMetricsPort({ listen, open, browsers, log, metrics, material });
+  const files = ports.files.metrics;
+  return await openMetricsPort({ listen, files, open, browsers, log, metrics, material });
 }
 
 async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> {
@@ -124,6 +127,7 @@ async function openRest(ports: HttpPortsOptions): Promise<RestPort | undefined> 
     subscriptions: ports.subscriptions,
     observation,
     listen: http.rest,
+    files: ports.files.clients,
     open: insecure || material !== undefined,
     heldBytesMax: options.limits.traffic.totalBytesMax,
     tls: material && { material, clientAuth: http.clientAuth },

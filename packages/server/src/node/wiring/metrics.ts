@@ -6,11 +6,9 @@ import { bindPlan, thisMachine } from '../../config/listen.js';
 import type { HttpOptions } from '../../config/options.js';
 import { HttpPort } from '../../frontends/rest/http-port.js';
 import { defaultHttpLimits } from '../../frontends/rest/limits.js';
+import type { FileShare } from '../../net/file-share.js';
 import type { Metrics } from '../../telemetry/metrics/metrics.js';
 import { addHealthRoutes } from '../../telemetry/metrics/routes.js';
-
-/** Enough for scrapers and health probes. Further connections are rejected. */
-const connectionsMax = 256;
 
 export interface MetricsPort {
   /** The first bound address, as HOST:PORT. */
@@ -21,6 +19,7 @@ export interface MetricsPort {
 
 interface MetricsPortOptions {
   readonly listen: HostPort;
+  readonly files: FileShare;
   /** True with TLS or --insecure, in which case an empty host means all interfaces. */
   readonly open: boolean;
   readonly browsers: HttpOptions['browsers'];
@@ -33,10 +32,11 @@ type TlsPort = NonNullable<Parameters<typeof HttpPort.create>[0]['tls']>['materi
 
 /** This port never requests a client certificate, because health probes do not have one. */
 export async function openMetricsPort(options: MetricsPortOptions): Promise<MetricsPort> {
-  const { listen, open, log, metrics, material } = options;
+  const { listen, files, open, log, metrics, material } = options;
   const port = await HttpPort.create({
     log,
-    limits: { ...defaultHttpLimits, connectionsMax },
+    limits: defaultHttpLimits,
+    files,
     tls: material && { material, clientAuth: 'none' },
     browsers: { ...options.browsers, isLocalOnly: !open },
     reporters: metrics.reporters,

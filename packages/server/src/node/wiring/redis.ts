@@ -12,6 +12,7 @@ import { serveBackup } from '../../frontends/grpc/backup-stream.js';
 import { readClusterBackup } from '../../frontends/shared/cluster-backup.js';
 import type { Dispatcher } from '../../frontends/shared/dispatcher.js';
 import { StreamPort } from '../../net/byte-streams/stream-port.js';
+import type { FileShare } from '../../net/file-share.js';
 import type { ConnectionLimits } from '../../net/limits.js';
 import type { IoPool } from '../../net/threads/pool.js';
 import type { TlsMaterial } from '../../net/tls-material.js';
@@ -32,6 +33,7 @@ interface RedisWiring extends Omit<FrontendNode, 'backups' | 'openSockets' | 'qu
   readonly relay: Relay;
   readonly material: TlsMaterial | undefined;
   readonly io: IoPool | undefined;
+  readonly files: FileShare;
   readonly portLimits: PortLimits & ConnectionLimits;
   readonly tuning: Partial<RedisLimits> | undefined;
 }
@@ -77,11 +79,15 @@ export async function openRedisPort(wiring: RedisWiring): Promise<RedisPort> {
 }
 
 function frontendNode(wiring: RedisWiring): FrontendNode {
-  const { dispatcher, io, log, material, portLimits: limits } = wiring;
+  const { dispatcher, files, io, log, material, portLimits: limits } = wiring;
   const tls = material && { material, clientAuth: wiring.options.redis.clientAuth };
-  const port = { name: 'redis', log, reporter: dispatcher.reporters, limits, tls, io };
+  const port = { name: 'redis', log, reporter: dispatcher.reporters, limits, files, tls, io };
   return {
     ...wiring,
+    portLimits: {
+      ...limits,
+      connectionsMax: Math.min(limits.connectionsMax, files.connectionsMax),
+    },
     backups: backupsOf(wiring),
     queryPeer: wiring.relay,
     openSockets: (protocol) => new StreamPort(port, protocol),

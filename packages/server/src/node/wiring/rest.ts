@@ -7,6 +7,7 @@ import type { HttpTls } from '../../frontends/rest/http-port.js';
 import { defaultHttpLimits, defaultRestLimits } from '../../frontends/rest/limits.js';
 import type { RestNode } from '../../frontends/rest/parts.js';
 import { createRestServer } from '../../frontends/rest/rest-server.js';
+import type { FileShare } from '../../net/file-share.js';
 import { addHealthRoutes } from '../../telemetry/metrics/routes.js';
 import type { Observation } from './telemetry.js';
 
@@ -23,6 +24,7 @@ export interface RestPort {
 interface RestWiring extends RestNode {
   readonly http: HttpOptions;
   readonly listen: HostPort;
+  readonly files: FileShare;
   /** True with TLS or --insecure, in which case an empty host means all interfaces. */
   readonly open: boolean;
   readonly tls: HttpTls | undefined;
@@ -32,7 +34,7 @@ interface RestWiring extends RestNode {
 }
 
 export async function openRestPort(wiring: RestWiring): Promise<RestPort> {
-  const { http, listen, open, tls, observation, heldBytesMax, ...node } = wiring;
+  const { http, listen, files, open, tls, observation, heldBytesMax, ...node } = wiring;
   const { log } = node;
   const { metrics } = observation;
   const port = await createRestServer({
@@ -43,6 +45,7 @@ export async function openRestPort(wiring: RestWiring): Promise<RestPort> {
       outputBytesMax: Math.min(defaultHttpLimits.outputBytesMax, heldBytesMax),
     },
     limits: defaultRestLimits,
+    files,
     tls,
     browsers: { ...http.browsers, isLocalOnly: !open },
     compat: http.compat,

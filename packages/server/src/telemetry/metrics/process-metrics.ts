@@ -3,9 +3,10 @@
  * prom-client's default collectors are not used because they cannot be stopped, and a process may
  * start and stop many nodes.
  */
-import { readdirSync, readFileSync } from 'node:fs';
+
 import { constants, PerformanceObserver } from 'node:perf_hooks';
 import type { Counter, Gauge } from 'prom-client';
+import { openFiles, openFilesMax } from '../../system/open-files.js';
 import { countAll, type Instruments, setAll } from './instruments.js';
 import type { LoopDelay } from './loop-delay.js';
 
@@ -94,23 +95,4 @@ function processGauges(instruments: Instruments): (readonly [Gauge, () => number
     ],
   ];
   return readings.map(([name, help, read]) => [instruments.gauge(name, help), read]);
-}
-
-/** Returns undefined on systems without /proc, which omits the series. */
-function openFiles(): number | undefined {
-  try {
-    return readdirSync('/proc/self/fd').length;
-  } catch {
-    return undefined;
-  }
-}
-
-function openFilesMax(): number | undefined {
-  try {
-    const limits = readFileSync('/proc/self/limits', 'utf8');
-    const max = /^Max open files\s+(\d+)/m.exec(limits)?.[1];
-    return max === undefined ? undefined : Number(max);
-  } catch {
-    return undefined;
-  }
 }

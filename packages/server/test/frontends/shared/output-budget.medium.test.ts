@@ -81,25 +81,33 @@ describe('a watcher that has stopped reading', () => {
   });
 
   it('and any other stalled reader never keep a watch or a read waiting', () => {
-    const holder = fc.tuple(fc.boolean(), fc.constantFrom('a', 'b', 'c'), fc.integer({ min: 1, max: 6 }));
+    const holder = fc.tuple(
+      fc.boolean(),
+      fc.constantFrom('a', 'b', 'c'),
+      fc.integer({ min: 1, max: 6 }),
+    );
     let waits = 0;
     fc.assert(
-      fc.property(fc.array(holder, { maxLength: 30, size: 'max' }), fc.boolean(), (holders, isWatch) => {
-        const { open, pass, watch } = start();
-        for (const [watches, name, mibs] of holders) {
-          if (watches) watch(name).take(mibs * MIB);
-          else {
-            const { account, read } = open(name);
-            if (!read(mibs * MIB)) account.close();
+      fc.property(
+        fc.array(holder, { maxLength: 30, size: 'max' }),
+        fc.boolean(),
+        (holders, isWatch) => {
+          const { open, pass, watch } = start();
+          for (const [watches, name, mibs] of holders) {
+            if (watches) watch(name).take(mibs * MIB);
+            else {
+              const { account, read } = open(name);
+              if (!read(mibs * MIB)) account.close();
+            }
           }
-        }
-        const attempt = isWatch ? watch('a').take : open('a').read;
-        for (let sweeps = 0; !attempt(2 * MIB); sweeps++) {
-          expect(sweeps).toBeLessThan(30);
-          waits += 1;
-          pass(250);
-        }
-      }),
+          const attempt = isWatch ? watch('a').take : open('a').read;
+          for (let sweeps = 0; !attempt(2 * MIB); sweeps++) {
+            expect(sweeps).toBeLessThan(30);
+            waits += 1;
+            pass(250);
+          }
+        },
+      ),
       { seed: 1, numRuns: 200 },
     );
     expect(waits).toBeGreaterThan(100);
