@@ -15,7 +15,7 @@ const THREAD_FILES = 8;
 /** Clients get this part of the limit even if that leaves too little for the largest log. */
 const CLIENT_PART_MIN = 1 / 4;
 
-export interface FileNeeds {
+interface FileNeeds {
   /** Infinity if the system has no limit. */
   readonly filesMax: number;
   /** The files that the process already has, such as those of an embedding program. */

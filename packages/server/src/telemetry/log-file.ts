@@ -23,7 +23,7 @@ interface LogFileOptions {
 export const LOG_FILE_MODE = 0o600;
 const modeOfOthers = 0o007;
 
-/** The most that a log queues for a slow disk or reader. Beyond it, lines are dropped and counted. */
+/** The most that a log queues for a slow disk or reader. Beyond it, lines are dropped. */
 export const QUEUE_BYTES_MAX: number = 4 * 1024 * 1024;
 /** How long an exit waits for a slow disk or reader. */
 export const FLUSH_MS_MAX = 1_000;

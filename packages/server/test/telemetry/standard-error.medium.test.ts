@@ -8,7 +8,7 @@ import { QUEUE_BYTES_MAX } from '../../src/telemetry/log-file.js';
 import { StandardError } from '../../src/telemetry/standard-error.js';
 import { until } from '../support/until.js';
 
-it('keeps the newest whole lines for a reader that has stopped, and counts the others', async () => {
+it('keeps the newest whole lines for a stalled reader, and counts the others', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'cashe-stderr-'));
   const path = join(directory, 'pipe');
   execFileSync('mkfifo', [path]);

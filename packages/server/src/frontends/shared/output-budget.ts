@@ -53,7 +53,7 @@ export class OutputBudget {
   readonly holders: Set<Holder> = new Set();
   /** The bytes that each waiting account needs, in order of arrival. */
   readonly waiters: Map<OutputAccount, number> = new Map();
-  /** The watches that have sent everything, and whose quota has refused more since the last sweep. */
+  /** The watches without unsent output whose quota has rejected events since the last sweep. */
   readonly starved: Map<Holder, number> = new Map();
   #sweeper: TimerHandle | undefined;
 
