@@ -1,6 +1,7 @@
 /**
  * Prepares a command line for Commander, which by itself accepts options only after their command,
- * and obeys `-h` and `-V` even where they stand for a key or a value.
+ * takes any next word for an option's value, and obeys `-h` and `-V` even where they stand for a
+ * key or a value.
  */
 import type { Command, Option } from 'commander';
 import { CommandError, exitCodes } from './exit-codes.js';
@@ -9,6 +10,10 @@ const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '--help']);
 const VERSION_FLAGS: ReadonlySet<string> = new Set(['-V', '--version']);
 /** The names of the arguments that hold a user's data, which may start with a dash. */
 const TEXT_ARGUMENTS: readonly string[] = ['key', 'value', 'prefix', 'tag', 'channels', 'command'];
+/** The arguments that may be empty, because they are stored or sent as they are. */
+const DATA_ARGUMENTS: readonly string[] = ['cashe set <value>', 'cashe exec <command>'];
+/** One in 64 of the tokens that a cluster generates starts with a dash. No option is that long. */
+const GENERATED_TOKEN = /^[\w-]{43}$/;
 export const DASH_HINT = 'put -- before an argument that starts with a dash';
 
 interface CommandLine {
@@ -18,7 +23,10 @@ interface CommandLine {
   readonly words: readonly string[];
 }
 
-/** Throws a CommandError if a request for the help or the version may mean something else. */
+/**
+ * Throws a CommandError if an option lacks its value, or if a request for the help or the version
+ * may mean something else.
+ */
 export function readCommandLine(program: Command, argv: readonly string[]): CommandLine {
   const path: string[] = [];
   const leading: string[] = [];
@@ -35,7 +43,10 @@ export function readCommandLine(program: Command, argv: readonly string[]): Comm
     else leading.push(rest.splice(0, takesNext(command, word, next) ? 2 : 1).join('='));
   }
   const own = [...leading, ...rest];
+  // Without a command, the options are those of the default command.
+  const parser = command === program ? subcommand(program, 'serve') : command;
   const others = withoutOptions(command, own);
+  if (parser !== undefined) rejectMissingValues(withoutOptions(parser, own).values);
   if (others.hasInfoFlag) rejectAmbiguousInfoFlag(command, others.words);
   if (others.hasInfoFlag && others.words.some((word) => VERSION_FLAGS.has(word))) {
     return { command, words: ['--version'] };
@@ -53,6 +64,8 @@ export function readCommandLine(program: Command, argv: readonly string[]): Comm
 
 const isInfoFlag = (word: string): boolean => HELP_FLAGS.has(word) || VERSION_FLAGS.has(word);
 const isOption = (word: string): boolean => /^-(?!-?$|\.?\d)/.test(word);
+const isValue = (word: string | undefined): word is string =>
+  word !== undefined && word !== '--' && (!isOption(word) || GENERATED_TOKEN.test(word));
 
 function subcommand(parent: Command, word: string): Command | undefined {
   return parent.commands.find((one) => [one.name(), ...one.aliases()].includes(word));
@@ -71,20 +84,26 @@ function meaningsOf(parent: Command, word: string): Option[] {
 
 /** Whether `next` is the value of an option that precedes the subcommand of `parent`. */
 function takesNext(parent: Command, word: string, next: string | undefined): boolean {
-  if (next === undefined || word.includes('=') || isInfoFlag(word)) return false;
+  if (!isValue(next) || word.includes('=') || isInfoFlag(word)) return false;
   const meanings = meaningsOf(parent, word);
   const named = subcommand(parent, next);
   if (meanings.some(({ required }) => required)) {
     // An option such as --tags takes a value in one command, and none in another.
-    if (named !== undefined) return optionOf(named, word)?.required !== false;
-    return meanings.every(({ required }) => required) || !isOption(next);
+    return named === undefined || optionOf(named, word)?.required !== false;
   }
   const isSwitch = meanings.length > 0 && meanings.every(({ optional }) => !optional);
-  return !isSwitch && named === undefined && !isOption(next);
+  return !isSwitch && named === undefined;
+}
+
+interface OptionValue {
+  readonly option: Option;
+  /** Undefined if the option needs a value, and none follows. */
+  readonly value: string | undefined;
 }
 
 interface Remainder {
   readonly words: readonly string[];
+  readonly values: readonly OptionValue[];
   /** Whether a flag for the help or the version precedes any `--`. */
   readonly hasInfoFlag: boolean;
 }
@@ -92,6 +111,7 @@ interface Remainder {
 /** Leaves the flags for the help and the version, and all words that could be arguments. */
 function withoutOptions(command: Command, given: readonly string[]): Remainder {
   const words: string[] = [];
+  const values: OptionValue[] = [];
   const rest = given.toReversed();
   const isValueNext = (): boolean => rest.at(-1)?.startsWith('-') === false;
   for (let word = rest.pop(); word !== undefined && word !== '--'; word = rest.pop()) {
@@ -99,12 +119,44 @@ function withoutOptions(command: Command, given: readonly string[]): Remainder {
     if (isInfoFlag(word) || !isOption(word)) words.push(word);
     else if (option === undefined) {
       if (command.registeredArguments.length > 0) words.push(word);
-    } else if (!word.includes('=')) {
-      if (option.required || (option.optional && isValueNext())) rest.pop();
-      while (option.variadic && isValueNext()) rest.pop();
+    } else if (word.includes('='))
+      values.push({ option, value: word.slice(word.indexOf('=') + 1) });
+    else if (option.required || (option.optional && isValueNext())) {
+      do values.push({ option, value: isValue(rest.at(-1)) ? rest.pop() : undefined });
+      while (option.variadic && isValueNext());
     }
   }
-  return { words: [...words, ...rest.toReversed()], hasInfoFlag: words.some(isInfoFlag) };
+  return { words: [...words, ...rest.toReversed()], values, hasInfoFlag: words.some(isInfoFlag) };
+}
+
+/**
+ * An unset shell variable leaves an option without a value, or with an empty one. The error omits
+ * the next word, which may be a secret.
+ */
+function rejectMissingValues(values: readonly OptionValue[]): void {
+  const missing = values.find(({ value }) => !value);
+  if (missing === undefined) return;
+  const { long } = missing.option;
+  const message =
+    missing.value === undefined
+      ? `${long} needs a value; write one that starts with a dash as ${long}=VALUE`
+      : `${long} must not be empty${allKeysHint(missing.option)}`;
+  throw new CommandError(exitCodes.usage, message);
+}
+
+function allKeysHint({ long }: Option): string {
+  return long === '--read' || long === '--write' ? `; for all keys, use ${long}-all` : '';
+}
+
+/** An empty argument would mean all keys, or the default node, in many commands. */
+export function rejectEmptyArguments(command: Command): void {
+  for (const [at, word] of command.args.entries()) {
+    const argument = command.registeredArguments[at] ?? command.registeredArguments.at(-1);
+    if (word !== '' || argument === undefined) continue;
+    const name = `${fullName(command)} <${argument.name()}>`;
+    if (DATA_ARGUMENTS.includes(name)) continue;
+    throw new CommandError(exitCodes.usage, `the argument <${argument.name()}> must not be empty`);
+  }
 }
 
 /**

@@ -78,7 +78,7 @@ Examples:
     cashe leave raft1 --replace          (then start the new raft1 with --leaderaddr)
   Manage access:
     cashe access get --token-file=admin.token > policy.yaml
-    cashe access role set app --read= --write=app: --token-file=admin.token
+    cashe access role set app --read-all --write=app: --token-file=admin.token
     cashe access token add ci --role=app --token-file=admin.token > ci.token
   Print the effective configuration, and validate a file:
     cashe config print --config=cluster.yaml --id=raft1

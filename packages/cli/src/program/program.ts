@@ -7,7 +7,7 @@ import { Command, CommanderError } from 'commander';
 import type { Io } from '../io/io.js';
 import type { Actions } from './actions.js';
 import { addClientCommands } from './client-commands.js';
-import { DASH_HINT, fullName, readCommandLine } from './command-line.js';
+import { DASH_HINT, fullName, readCommandLine, rejectEmptyArguments } from './command-line.js';
 import { CommandError, exitCodes } from './exit-codes.js';
 import { rejectUnsupportedStreams } from './file-arguments.js';
 
@@ -28,6 +28,7 @@ export async function runProgram(
     new Command('cashe')
       .exitOverride()
       .enablePositionalOptions()
+      .hook('preAction', (_, command) => rejectEmptyArguments(command))
       .hook('preAction', (_, command) => rejectUnsupportedStreams(command))
       .configureOutput({
         writeOut: (text) => {

@@ -180,7 +180,9 @@ describe('multi-key commands', () => {
     await cashe(['set', 'kept', 'v']);
     const deleted = await cashe(['delete-many'], { stdin: Buffer.from('["kept", 7]') });
     expect(deleted.err).toContain('entry 2: key must be a string');
-    expect((await cashe(['get-many', 'kept', ''])).err).toContain('entry 2 (key "")');
+    expect((await cashe(['get-many', 'kept', 'k'.repeat(70_000)])).err).toContain(
+      'entry 2 (key "k',
+    );
     expect((await cashe(['has', 'kept'])).code).toBe(0);
   });
 });

@@ -157,7 +157,7 @@ describe('a usage error is one line and exit code 2', () => {
   it.each([
     [['--capcity=3'], "unknown option '--capcity'; did you mean --capacity?"],
     [['--zzzzzzzzzz'], "unknown option '--zzzzzzzzzz' (see cashe --help)"],
-    [['--id'], "option '--id <ID>' argument missing"],
+    [['--id'], '--id needs a value'],
     [['--capacity=x'], '--capacity: must be an integer'],
     [['--listenaddr=3000'], '--listenaddr: "3000" is not an address (allowed: HOST:PORT'],
     [['--listenaddr=0.0.0.0:3000'], '--listenaddr: 0.0.0.0:3000 is not loopback'],
@@ -405,7 +405,7 @@ describe('options around the command', () => {
     );
     const places = fc.tuple(fc.nat(4), fc.nat(4), fc.nat(4));
     const property = fc.asyncProperty(line, word, places, async ([command, own], token, at) => {
-      const options = [own, `--token ${token}`, '--endpoint=h:1'];
+      const options = [own, `--token${/^-\D/.test(token) ? '=' : ' '}${token}`, '--endpoint=h:1'];
       const mixed = command.split(' ');
       for (const [index, option] of options.entries()) mixed.splice(at[index], 0, option);
       const usual = await run([command, ...options].join(' ').split(' '));
@@ -419,7 +419,7 @@ describe('options around the command', () => {
   it.each([
     ['--tags --nonsense get k', "unknown option '--nonsense'"],
     ['--tags -h get k', '-h among arguments is ambiguous'],
-    ['--tags -h set k v', "missing required argument 'key'"],
+    ['--tags -h set k v', '--tags needs a value'],
   ])('cashe %s does nothing, and reports %s', async (line, text) => {
     const { code, calls, io } = await run(line.split(' '));
     expect([code, calls, io.errorLines]).toEqual([2, [], [expect.stringContaining(text)]]);

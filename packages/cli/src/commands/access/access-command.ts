@@ -79,6 +79,8 @@ function addTokenCommands(access: Command, actions: AccessActions, finish: Finis
 interface GrantFlags {
   readonly read: readonly string[];
   readonly write: readonly string[];
+  readonly readAll: boolean;
+  readonly writeAll: boolean;
   readonly admin: boolean;
 }
 
@@ -86,18 +88,15 @@ function addRoleCommands(access: Command, actions: AccessActions, finish: Finish
   const role = access.command('role').description('set and remove roles');
   editing(role, 'set', 'create a role, or replace its grants')
     .argument('<name>')
-    .option(
-      '--read <PREFIX>',
-      'allow reading keys with this prefix ("" for all keys); may be repeated',
-      appended,
-      [],
-    )
+    .option('--read <PREFIX>', 'allow reading keys with this prefix; may be repeated', appended, [])
     .option(
       '--write <PREFIX>',
       'allow writing keys with this prefix; may be repeated',
       appended,
       [],
     )
+    .option('--read-all', 'allow reading all keys', false)
+    .option('--write-all', 'allow writing all keys', false)
     .option('--admin', 'allow managing members, settings and access, and clear and backup', false)
     .action((name: string, options: EditOptions & GrantFlags) =>
       finish(actions.setRole(name, grantsOf(options), callOptions(options))),
@@ -133,13 +132,10 @@ function editing(parent: Command, name: string, description: string): Command {
   );
 }
 
-function grantsOf({ read, write, admin }: GrantFlags): readonly AccessGrant[] {
-  const grants: AccessGrant[] = [
-    ...read.map((prefix): AccessGrant => ({ verb: 'read', prefix })),
-    ...write.map((prefix): AccessGrant => ({ verb: 'write', prefix })),
-  ];
-  if (admin) grants.push({ verb: 'admin', prefix: '' });
-  return grants;
+function grantsOf({ read, write, readAll, writeAll, admin }: GrantFlags): readonly AccessGrant[] {
+  const of = (verb: AccessGrant['verb'], isAll: boolean, some: readonly string[]): AccessGrant[] =>
+    [...(isAll ? [''] : []), ...some].map((prefix) => ({ verb, prefix }));
+  return [...of('read', readAll, read), ...of('write', writeAll, write), ...of('admin', admin, [])];
 }
 
 const wordsMax = 64;

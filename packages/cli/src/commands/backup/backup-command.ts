@@ -81,8 +81,6 @@ export function addBackupCommands(
 }
 
 function addPrefix(prefix: string, before: readonly string[] = []): readonly string[] {
-  // An unset shell variable must not select everything.
-  if (prefix === '') throw new InvalidArgumentError('must not be empty; omit it for all keys');
   return [...before, prefix];
 }
 

@@ -88,7 +88,7 @@ describe('cashe access', () => {
   });
 
   it('creates a working token, prints it once, and revokes it', async () => {
-    await cashe(['role', 'set', 'ci', '--read=', '--write=ci:']);
+    await cashe(['role', 'set', 'ci', '--read-all', '--write=ci:']);
     const added = await cashe(['token', 'add', 'ci', '--role=ci']);
     expect(added.code).toBe(0);
     expect(added.out).toMatch(/^[A-Za-z0-9_-]{43}\n$/);
@@ -122,7 +122,7 @@ describe('cashe access', () => {
   });
 
   it('sets and removes roles and bindings one by one', async () => {
-    await cashe(['role', 'set', 'ops', '--read=', '--write=a:', '--write=b:', '--admin']);
+    await cashe(['role', 'set', 'ops', '--read-all', '--write=a:', '--write=b:', '--admin']);
     await cashe(['bind', 'client/*', 'ops']);
     const policy = await place.policy(node);
     expect(policy.roles.at(-1)).toEqual({
@@ -178,7 +178,7 @@ describe('cashe access', () => {
     };
     await writeFile(file, JSON.stringify(first));
     expect(await run(['set', file])).toBe(0);
-    expect(await run(['role', 'set', 'more', '--read='])).toBe(0);
+    expect(await run(['role', 'set', 'more', '--read-all'])).toBe(0);
   });
 });
 

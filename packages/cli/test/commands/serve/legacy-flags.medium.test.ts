@@ -63,8 +63,8 @@ describe('raft-cache', () => {
     },
   );
 
-  it('takes single dashes, empty values and flags of Cashe', async () => {
-    const line = '-local-id -port -timeout 3s -leader-api-endpoint= -listenaddr :3100 --no-compat';
+  it('takes single dashes and flags of Cashe', async () => {
+    const line = '-local-id=-port -timeout 3s -listenaddr :3100 --no-compat';
     expect((await load(line)).options).toMatchObject({
       id: '-port',
       join: undefined,

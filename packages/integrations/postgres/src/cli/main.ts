@@ -44,6 +44,10 @@ async function main(): Promise<boolean> {
     console.log(usage);
     return values.help === true;
   }
+  // An unset shell variable must not select the default database, or wait for a lock for ever.
+  const [empty] = Object.entries(values).find(([, value]) => [value].flat().includes('')) ?? [];
+  if (empty !== undefined) throw new Error(`--${empty} must not be empty`);
+  if (tables.includes('')) throw new Error("a table's name must not be empty");
   const command = (['install', 'check', 'uninstall', 'release'] as const).find((c) => c === name);
   if (command === undefined) throw new Error(`there is no command "${name}": see --help`);
   if (

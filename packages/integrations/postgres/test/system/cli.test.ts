@@ -49,6 +49,15 @@ it('installs, checks, repairs, releases and uninstalls, without a superuser', as
   expect(await app.sql(left)).toEqual([]);
 });
 
+it('takes no flag for a value, and no empty value for the default', async () => {
+  for (const flag of ['--url', '--role', '--key', '--forget-key', '--lock-timeout-ms']) {
+    expect(await cli(1, 'install', flag, '--print')).toContain(flag);
+    expect(await cli(1, 'install', flag, '')).toContain(`${flag} must not be empty`);
+  }
+  expect(await cli(1, 'install', '')).toContain('must not be empty');
+  expect(await cli(1, 'check')).toContain('no Cashe triggers');
+});
+
 it('names damaged objects, and the role that must own them', async () => {
   await cli(0, 'install');
   await app.sql(
