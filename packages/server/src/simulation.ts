@@ -17,8 +17,10 @@ export {
   type Pausing,
 } from './node/bootstrap/admission.js';
 export { type AdmissionPorts, admit, existingAdmission } from './node/bootstrap/admit.js';
+export { StartingConfiguration } from './node/bootstrap/apply-configuration.js';
 export { BootstrapResponder } from './node/bootstrap/bootstrap.js';
 export { foundersHash } from './node/bootstrap/configuration-hashes.js';
+export type { ReplicatedOptions } from './node/bootstrap/configured-changes.js';
 export { JoinRejectedError, type MemberClient } from './node/bootstrap/join.js';
 export { keepRecordCurrent } from './node/membership.js';
 export { Storage } from './node/wiring/storage.js';

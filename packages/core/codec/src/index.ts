@@ -48,6 +48,8 @@ export {
   intendedSettings,
   type NodeConfiguration,
   noDeclaration,
+  POLICY_LISTS,
+  type PolicyList,
 } from './cluster/declaration.js';
 export {
   ChangingGroups,

@@ -14,11 +14,14 @@ export { type SharedLimit, sharedLimits } from './access/shared-limits.js';
 export type { ChangedKey, FeedPage, FeedPosition } from './caching/key-feed.js';
 export { targetVoters } from './context/redundancy.js';
 export type { ApplyObserver } from './context/replica-context.js';
+export { omittedText } from './control/configuration-advice.js';
 export {
   type ClusterConfiguration,
   mismatchError,
   planConfiguration,
+  settingNotices,
 } from './control/configuration-plan.js';
+export { hashesOf } from './control/edit-history.js';
 export { memoryBudgetError, type Room } from './control/memory-budget.js';
 export { rejection } from './control/rejection.js';
 export { type HostConfig, hostConfig } from './host-config.js';

@@ -15,6 +15,7 @@ import type {
   OpenSession,
   Origin,
   Outcome,
+  PolicyList,
   ReadBatch,
   ReadResponse,
   SessionCallResponse,
@@ -385,13 +386,13 @@ export type AdminCall =
 
 /** The replicated options of a starting node. */
 export interface ConfigurationRequest extends NodeConfiguration {
-  /** The keys that differ from the node's previous start. */
+  /** The keys that differ from the node's earlier starts. */
   readonly edited: readonly string[];
   /** The latest edit of each option that the node had passed at that start. */
   readonly seen: readonly EditPosition[];
   readonly nodeUid: string;
-  /** The values of settings that are removed from the options. */
-  readonly defaults: SettingsChanges;
+  /** The lists that the node's policy lacks, as opposed to those that it gives as empty. */
+  readonly omitted: readonly PolicyList[];
   /** Only a restart has a record of the previous start. */
   readonly start: 'restart' | 'join' | 'upgrade';
 }

@@ -3,7 +3,7 @@
  * so these interfaces list only the properties that `resolve.ts` computes.
  */
 
-import type { AccessPolicy, Settings } from '@cashe/codec';
+import type { AccessPolicy, PolicyList, Settings } from '@cashe/codec';
 import type { HostPort } from '@cashe/frontend/address';
 import type { ClientAuth } from '../net/tls-acceptor.js';
 import type { TrafficLimits } from '../net/traffic-guard.js';
@@ -76,6 +76,8 @@ export interface NodeOptions extends Fields<'node' | 'listen' | 'cluster' | 'acc
   readonly settings: GivenSettings;
   /** The configured access policy, which applies as `settings` do. */
   readonly access: AccessPolicy;
+  /** If `access` is not open, its lists that are empty only because no option gives them. */
+  readonly omittedAccess: readonly PolicyList[];
   readonly tls: TlsOptions | undefined;
   readonly http: HttpOptions;
   readonly redis: RedisOptions;

@@ -1,5 +1,5 @@
 /** Resolves option sources into a node's options: applies precedence, validation and defaults. */
-import { changeableSettings, settingRules } from '@cashe/codec';
+import { changeableSettings, POLICY_LISTS, settingRules } from '@cashe/codec';
 import { hostConfig } from '@cashe/host';
 import type { z } from 'zod';
 import { defaultTrafficLimits } from '../net/traffic-guard.js';
@@ -210,6 +210,7 @@ function nodeOptions(specified: SpecifiedOptions, around: Surroundings): NodeOpt
       bindings: withFallback(specified, 'access.bindings'),
       tokens: withFallback(specified, 'access.tokens'),
     },
+    omittedAccess: omittedLists(specified),
     raft: raftOptions(specified, around),
     limits: limitOptions(specified, around),
     log: logOptions(specified, around),
@@ -244,6 +245,11 @@ function givenSettings(specified: SpecifiedOptions): GivenSettings {
   const values: Readonly<Record<string, unknown>> = specified;
   const given = changeableSettings.map((name) => [name, values[settingRules[name].key]] as const);
   return Object.fromEntries(given.filter(([, value]) => value !== undefined));
+}
+
+function omittedLists(specified: SpecifiedOptions): NodeOptions['omittedAccess'] {
+  const hasPolicy = POLICY_LISTS.some((list) => specified[`access.${list}`]?.length);
+  return POLICY_LISTS.filter((list) => hasPolicy && specified[`access.${list}`] === undefined);
 }
 
 function logOptions(specified: SpecifiedOptions, { terminal }: Surroundings): LogOptions {

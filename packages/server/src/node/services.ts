@@ -11,6 +11,7 @@ import {
   NodeCalls,
   type NodeView,
   ProgressMeter,
+  settingNotices,
   type TimerHandle,
 } from '@cashe/host';
 import type { LuaEngine } from '@cashe/lua';
@@ -179,6 +180,10 @@ export class NodeServices {
       statfs: diskSpaceMeter(options.dataDir),
       recentWrites: () => this.state.cluster?.host.commit.recentWrites(),
       certificate: material,
+      configurationNotices: () => {
+        const actual = this.state.waitingFor === '' ? this.state.cluster?.settings() : undefined;
+        return actual ? settingNotices(options.id, options.settings, actual) : [];
+      },
     });
     void this.#resources.sample();
     this.observation = new Observation(options.id, options.http, sources);

@@ -24,7 +24,6 @@ import { BootstrapResponder } from './bootstrap/bootstrap.js';
 import { foundersHash } from './bootstrap/configuration-hashes.js';
 import { queryLeader } from './bootstrap/leader-query.js';
 import { contactAt, memberAt } from './bootstrap/member-client.js';
-import { fittingTerms } from './bootstrap/records.js';
 import { Rediscovery } from './bootstrap/rediscovery.js';
 import { HistoryWatch } from './history/history-watch.js';
 import { RecoveredShards } from './history/recovered-shards.js';
@@ -256,20 +255,13 @@ export class Startup {
   }
 
   #configuration({ genesis, identity }: Admission, isNewMember: boolean): StartingConfiguration {
-    const { addresses, calls, genesisTerms, log, options, storage } = this.#node;
-    const start = {
-      options,
-      genesis,
-      isNewMember,
-      previous: identity.configured,
-      defaults: fittingTerms(genesisTerms, [addresses]).settings,
-      own: addresses,
-    };
+    const { calls, log, options, storage } = this.#node;
+    const { nodeUid } = storage;
+    const start = { options, genesis, isNewMember, nodeUid, previous: identity.configured };
     return new StartingConfiguration(start, {
       calls,
       log,
       pausing: this.#pausing,
-      members: () => this.#state.cluster?.host.replicas.get(0)?.store.nodes() ?? [],
       record: (configured) => storage.amendIdentity({ configured }),
     });
   }

@@ -10,6 +10,7 @@ interface ResourcePorts {
   statfs(): Promise<DiskSpace>;
   recentWrites(): { readonly medianMs: number; readonly count: number } | undefined;
   readonly certificate: { readonly chain: readonly Validity[] } | undefined;
+  configurationNotices?(): readonly string[];
 }
 
 const MIB = 1024 * 1024;
@@ -53,7 +54,7 @@ export class Resources {
   of({ groups, nodeId }: Pick<NodeView, 'groups' | 'nodeId'>, wallMs: number): NodeResources {
     const { certificate } = this.#ports;
     const { count = 0, medianMs = 0 } = this.#ports.recentWrites() ?? {};
-    const notices: string[] = [];
+    const notices = [...(this.#ports.configurationNotices?.() ?? [])];
     if (medianMs > SLOW_SYNC_MS && this.#idleSamples < IDLE_SAMPLES_MAX) {
       notices.push(`The disk of ${nodeId} is slow: a sync takes ${Math.round(medianMs)} ms.`);
     }

@@ -3,6 +3,7 @@ import {
   CodecError,
   changesMessage,
   type NodeConfiguration,
+  POLICY_LISTS,
   policyMessage,
   policyOf,
 } from '@cashe/codec';
@@ -25,18 +26,16 @@ export function configurationOf(message: ConfigurationMessage | undefined): Node
 }
 
 export function declareMessage(request: ConfigurationRequest): DeclareRequest {
-  const { defaults, edited, nodeUid, seen, start } = request;
+  const { edited, nodeUid, omitted, seen, start } = request;
   const configuration = configurationMessage(request);
-  const lists = { edited: [...edited], seen: [...seen] };
-  return { configuration, defaults: changesMessage(defaults), ...lists, nodeUid, start };
+  const lists = { edited: [...edited], omitted: [...omitted], seen: [...seen] };
+  return { configuration, defaults: changesMessage({}), ...lists, nodeUid, start };
 }
 
 export function declareRequestOf(message: DeclareRequest): ConfigurationRequest {
-  const { configuration, defaults, edited, nodeUid, seen } = message;
+  const { configuration, edited, nodeUid, seen } = message;
   const start = STARTS.find((one) => one === message.start);
-  if (start === undefined || defaults === undefined) {
-    throw new CodecError('DeclareRequest: a field is missing or unknown');
-  }
-  const node = { ...configurationOf(configuration), nodeUid };
-  return { ...node, defaults: changesOf(defaults), edited, seen, start };
+  if (start === undefined) throw new CodecError('DeclareRequest: the start is missing or unknown');
+  const omitted = POLICY_LISTS.filter((list) => message.omitted.includes(list));
+  return { ...configurationOf(configuration), nodeUid, edited, omitted, seen, start };
 }

@@ -29,6 +29,7 @@ describe('without any flag', () => {
         metrics: undefined,
       },
       access: { roles: [], bindings: [], tokens: [] },
+      omittedAccess: [],
       waitForJoin: false,
       insecure: false,
       leaveOnExit: false,

@@ -1410,7 +1410,10 @@ export interface NodeResources {
   diskBytes?: number | undefined;
   /** When the node's certificate or its CA expires, in ms since 1970; absent without TLS. */
   certificateExpiryMs?: number | undefined;
-  /** Which of these needs attention soon, one sentence each. They do not make the node degraded. */
+  /**
+   * Which of these needs attention soon, and which configured settings are not in effect, one
+   * sentence each. They do not make the node degraded.
+   */
   notices: string[];
 }
 

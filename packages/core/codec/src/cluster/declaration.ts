@@ -13,6 +13,10 @@ import {
 /** Stands for the access policy in a list of settings' keys. */
 export const ACCESS_KEY = 'access';
 
+/** The three options that make up a policy. */
+export const POLICY_LISTS = ['roles', 'bindings', 'tokens'] as const;
+export type PolicyList = (typeof POLICY_LISTS)[number];
+
 /** The replicated options that a node is started with. */
 export interface NodeConfiguration {
   readonly settings: SettingsChanges;
@@ -40,7 +44,7 @@ export interface DeclaredEdit extends EditPosition {
 export interface Declaration extends NodeConfiguration {
   /** Every change adds 1. */
   readonly revision: number;
-  /** The keys whose latest edit was their removal. */
+  /** The keys whose latest edit was their removal, which only 0.15.0 has logged. */
   readonly removed: readonly string[];
   /** The keys that anything but an edit has changed since their latest edit. */
   readonly overridden: readonly string[];

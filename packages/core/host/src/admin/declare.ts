@@ -5,13 +5,11 @@ import {
   type ControlOp,
   type Declaration,
   declarableSettings,
-  FeatureFormat,
   type SettingsChanges,
   settingRules,
 } from '@cashe/codec';
 import { hasOneShard } from '@cashe/store';
 import { changesOf } from '../access/audited-changes.js';
-import { olderThan } from '../context/version-gate.js';
 import type { AdminContext } from '../control/admin-context.js';
 import {
   type ConfigurationPlan,
@@ -43,7 +41,7 @@ const FINAL: readonly Code[] = [Code.INVALID_ARGUMENT, Code.ABORTED];
 export function declare(request: ConfigurationRequest, parts: Parts, done: Done): void {
   const { caller, meta } = parts;
   const confirmed: BarrierDone = (code, message) => {
-    if (code === Code.OK) decide(withFittingDefaults(request, parts), parts, done);
+    if (code === Code.OK) decide(request, parts, done);
     else done(rejection(code, message));
   };
   if (meta.barrier(caller.deadlineMs, confirmed, caller.origin)) return;
@@ -52,21 +50,10 @@ export function declare(request: ConfigurationRequest, parts: Parts, done: Done)
 
 function decide(request: ConfigurationRequest, parts: Parts, done: Done): void {
   const { genesis, meta } = parts;
-  const outdated = olderThan(meta.store.nodes(), FeatureFormat.declaredConfiguration);
-  const cluster = { ...configurationOf(meta.store, genesis), outdatedMember: outdated?.nodeId };
-  const plan = planConfiguration(request, cluster);
+  const plan = planConfiguration(request, configurationOf(meta.store, genesis));
   if (typeof plan === 'string') done(rejection(Code.INVALID_ARGUMENT, plan));
   else if (plan.declaration === undefined) done(accepted(plan, meta));
   else logEdit(plan, plan.declaration, parts, done);
-}
-
-/** The node has sized the default limit to its own memory, but it must fit every member. */
-function withFittingDefaults(request: ConfigurationRequest, parts: Parts): ConfigurationRequest {
-  const rooms = [parts.ownMemoryBudget, ...parts.otherMemoryBudgets()];
-  const { defaults } = request;
-  const limits = rooms.map(({ roomBytes }) => roomBytes || Infinity);
-  const bytesMax = defaults.bytesMax && Math.min(defaults.bytesMax, ...limits);
-  return { ...request, defaults: { ...defaults, bytesMax } };
 }
 
 function logEdit(

@@ -4,9 +4,9 @@
  */
 import {
   type ChangeableSetting,
-  EDITS_KEPT,
   formatKeyspaceEvents,
   NO_KEY_GROUPS,
+  type PolicyList,
   type SettingValue,
 } from '@cashe/codec';
 
@@ -16,38 +16,11 @@ export interface Difference {
   readonly name?: ChangeableSetting;
   readonly wanted?: SettingValue | undefined;
   readonly actual?: SettingValue;
-  /** The option was removed, so `wanted` is its default. */
-  readonly isRemoved?: boolean;
 }
 
-export function conflictText(differences: readonly Difference[]): string {
+export function conflictText(difference: Difference): string {
   const cause = 'the cluster has been changed separately since the last edit of this configuration';
-  return `${cause}: ${withAdvice(differences)}`;
-}
-
-export function unrecordableText(
-  differences: readonly Difference[],
-  outdatedMember: string | undefined,
-): string {
-  const cause =
-    outdatedMember === undefined
-      ? 'the start that completes an upgrade'
-      : `a cluster whose node ${outdatedMember} has an older release or cluster.max_log_format`;
-  return `${cause} cannot apply an edited configuration: ${withAdvice(differences)}`;
-}
-
-export function missedText(differences: readonly Difference[]): string {
-  const cause =
-    `this node has missed more than ${EDITS_KEPT} edits, ` +
-    'so the cluster cannot tell whether it has already applied this one';
-  return `${cause}: ${withAdvice(differences)}`;
-}
-
-export function supersededText(key: string): string {
-  return (
-    `the cluster has already had this edit of ${key} and a later one, so it changes nothing. ` +
-    'To go back to it, restart a node that has the later edit with this configuration'
-  );
+  return `${cause}: ${withAdvice([difference])}`;
 }
 
 export function mismatchText(differences: readonly Difference[]): string {
@@ -55,7 +28,14 @@ export function mismatchText(differences: readonly Difference[]): string {
   return `${cause}: ${withAdvice(differences)}`;
 }
 
-export function overriddenText(difference: Difference): string {
+export function omittedText(list: PolicyList): string {
+  return (
+    `the policy lacks access.${list}, so it would remove all ${list}. To start this node, ` +
+    `add them to its configuration, or remove them on purpose with access.${list}: []`
+  );
+}
+
+export function differenceText(difference: Difference): string {
   return `${stated(difference)}: ${keeping(difference)} here, or ${changing(difference)}`;
 }
 
@@ -68,10 +48,9 @@ function withAdvice(differences: readonly Difference[]): string {
   );
 }
 
-function stated({ key, name, wanted, actual, isRemoved }: Difference): string {
+export function stated({ key, name, wanted, actual }: Difference): string {
   if (name === undefined) return "access is not the cluster's policy";
-  const here = isRemoved ? 'was removed, which means' : 'is';
-  return `${key} ${here} ${shown(name, wanted)}, but the cluster has ${shown(name, actual)}`;
+  return `${key} is ${shown(name, wanted)}, but the cluster has ${shown(name, actual)}`;
 }
 
 function keeping({ key, name, actual }: Difference): string {

@@ -1,22 +1,22 @@
 /**
- * Decides what a starting node's configuration changes in the cluster. See
- * docs/internals/membership.md#configuration.
+ * Decides what a starting node's configuration changes in the cluster. An option that the node
+ * lacks takes no part in that. See docs/internals/membership.md#configuration.
  */
 import {
   ACCESS_KEY,
   type AccessPolicy,
   bootstrapSettings,
-  type ChangeableSetting,
+  changedSettings,
   type Declaration,
   declarableSettings,
   type EditPosition,
   hasPolicyEdit,
-  initialSettings,
   intendedSettings,
   isOpenPolicy,
   isSamePolicy,
   type NodeConfiguration,
   noDeclaration,
+  openPolicy,
   type Settings,
   type SettingsChanges,
   settingRules,
@@ -26,13 +26,12 @@ import type { ConfigurationRequest } from '../ports.js';
 import {
   conflictText,
   type Difference,
+  differenceText,
   mismatchText,
-  missedText,
-  overriddenText,
-  supersededText,
-  unrecordableText,
+  omittedText,
+  stated,
 } from './configuration-advice.js';
-import { type PlacedOption, placedOptions, withEdits } from './edit-history.js';
+import { hashesOf, placedOptions, withEdits } from './edit-history.js';
 
 /** What the cluster was bootstrapped with. */
 export interface InitialConfiguration {
@@ -45,9 +44,8 @@ export interface ClusterConfiguration {
   readonly genesis: InitialConfiguration;
   readonly settings: Settings;
   readonly policy: AccessPolicy;
-  readonly declaration: Declaration | undefined;
-  /** The id of a member that could not apply a declaration. */
-  readonly outdatedMember?: string | undefined;
+  /** Undefined in the data of a release before format 25. */
+  readonly declaration?: Declaration | undefined;
 }
 
 export interface ConfigurationPlan {
@@ -61,12 +59,8 @@ export interface ConfigurationPlan {
   readonly seen: readonly EditPosition[];
 }
 
-type Decision = Omit<ConfigurationPlan, 'seen'>;
-
 /** A cluster of an older format got `lru` and lease reads although nobody had asked for them. */
 const SAFE_DEFAULTS_FORMAT = 24;
-
-const keyOf = (name: ChangeableSetting): string => settingRules[name].key;
 
 export function configurationOf(
   store: StateMachine,
@@ -81,48 +75,60 @@ export function planConfiguration(
   request: ConfigurationRequest,
   actual: ClusterConfiguration,
 ): ConfigurationPlan | string {
-  const initial = { settings: actual.genesis.settings, policy: actual.genesis.access };
-  const placed = placedOptions(request, actual.declaration?.edits ?? [], initial);
-  const decision = decide(request, placed, actual);
-  if (typeof decision === 'string') return decision;
-  const superseded = keysIn(placed, 'superseded').map(supersededText);
-  const { declaration } = decision;
-  const after = declaration ? placedOptions(request, declaration.edits, initial) : placed;
-  const seen = after.flatMap(({ key, number }) => (number > 0 ? [{ key, number }] : []));
-  return { ...decision, warnings: [...superseded, ...decision.warnings], seen };
-}
-
-function keysIn(placed: readonly PlacedOption[], ...states: PlacedOption['state'][]): string[] {
-  return placed.filter(({ state }) => states.includes(state)).map(({ key }) => key);
-}
-
-function decide(
-  request: ConfigurationRequest,
-  placed: readonly PlacedOption[],
-  actual: ClusterConfiguration,
-): Decision | string {
-  const { declaration, outdatedMember } = actual;
-  const isFirst = declaration === undefined && outdatedMember === undefined;
-  const changes = isFirst ? withoutOldDefaults(request, actual) : {};
-  const settings = { ...intendedSettings(actual.settings), ...changes } as Settings;
+  const isFirst = actual.declaration === undefined;
+  const upgrade = isFirst ? withoutOldDefaults(request, actual) : {};
+  const settings = changedSettings(intendedSettings(actual.settings), upgrade);
   const cluster = { ...actual, settings };
   const mismatch = request.start === 'restart' ? undefined : mismatchError(request, cluster);
   if (mismatch !== undefined) return mismatch;
-  const edits = newEdits(request, keysIn(placed, 'new', 'unknown'), cluster);
-  const unknown = keysIn(placed, 'unknown');
-  const doubtful = edits.filter(({ key, isInEffect }) => !isInEffect && unknown.includes(key));
-  if (doubtful.length > 0) return missedText(doubtful);
-  if (declaration !== undefined && outdatedMember === undefined) {
-    return planEdits(request, edits, { ...cluster, declaration });
-  }
-  // Nobody knows whether another node has applied these edits, and a command has undone them.
-  const missing = edits.filter(({ isInEffect }) => !isInEffect);
-  if (missing.length > 0) return unrecordableText(missing, outdatedMember);
+  const initial = overlaid(cluster.genesis, { settings: upgrade, policy: openPolicy });
+  const last = actual.declaration ?? emptyDeclaration(overlaid(initial, request), cluster);
+  const initialHashes = hashesOf({ settings: initial.settings, policy: initial.access });
+  const placed = placedOptions(request, last.edits, initialHashes);
+  const edited = placed.filter(({ isNew }) => isNew).map(({ key }) => key);
+  const differing = differences(request, cluster);
+  const wanted = differing.filter(({ key }) => edited.includes(key));
+  const applied = wanted.filter(({ key }) => !last.overridden.includes(key));
+  // A setting yields to a command. A policy cannot, because the edit may revoke access.
+  const conflict = wanted.find((one) => one.key === ACCESS_KEY && !applied.includes(one));
+  const before = overlaid(initial, last).access;
+  const isNoted = !isFirst && hasPolicyEdit(cluster.policy, before, request.policy);
+  if (conflict !== undefined && !isNoted) return conflictText(conflict);
+  const replacesPolicy = applied.some(({ key }) => key === ACCESS_KEY);
+  const dropped = request.omitted.find((list) => cluster.policy[list].length > 0);
+  if (replacesPolicy && dropped !== undefined) return omittedText(dropped);
+
+  const keys = isFirst ? placed.map(({ key }) => key) : edited;
+  const edits = withEdits(last.edits, request, keys);
+  const hashes = hashesOf(request);
+  const latest = (key: string): string | undefined =>
+    edits.findLast((one) => one.key === key)?.hash ?? initialHashes.get(key);
+  // For the policy, only an edit counts: an unchanged one may equal a command's by a revocation.
+  const hasCaughtUp = (key: string): boolean =>
+    (key === ACCESS_KEY ? keys.includes(key) : hashes.has(key)) &&
+    hashes.get(key) === latest(key) &&
+    differing.every((one) => one.key !== key);
+  const overridden = last.overridden.filter((key) => !hasCaughtUp(key));
+  const declaration: Declaration = {
+    revision: last.revision + 1,
+    settings: { ...last.settings, ...settingsAmong(request, keys) },
+    policy: keys.includes(ACCESS_KEY) ? request.policy : last.policy,
+    removed: last.removed.filter((key) => !keys.includes(key)),
+    overridden,
+    edits,
+  };
+  const isNews = isFirst || keys.length > 0 || overridden.length < last.overridden.length;
+  const passed = placedOptions(request, edits, initialHashes);
+  const appliedKeys = applied.map(({ key }) => key);
   return {
-    changes,
-    replacesPolicy: false,
-    declaration: isFirst ? firstDeclaration(request, cluster) : undefined,
-    warnings: differences(request, cluster).map(overriddenText),
+    changes: { ...upgrade, ...settingsAmong(request, appliedKeys) },
+    replacesPolicy,
+    declaration: isNews ? declaration : undefined,
+    warnings: differing.filter((one) => !applied.includes(one)).map(differenceText),
+    seen: [
+      ...request.seen.filter(({ key }) => !hashes.has(key)),
+      ...passed.flatMap(({ key, number }) => (number > 0 ? [{ key, number }] : [])),
+    ],
   };
 }
 
@@ -132,12 +138,20 @@ export function mismatchError(
   cluster: ClusterConfiguration,
 ): string | undefined {
   const { genesis, declaration = noDeclaration } = cluster;
+  const declared = overlaid(genesis, declaration);
   const unknown = differences(node, cluster).filter(({ name, key, wanted }) => {
-    if (name === undefined) return !isSamePolicy(node.policy, declaredPolicy(cluster));
-    const declared = declaration.settings[name] ?? genesis.settings[name];
-    return wanted !== declared || declaration.removed.includes(key);
+    if (name === undefined) return !isSamePolicy(node.policy, declared.access);
+    return wanted !== declared.settings[name] && !declaration.overridden.includes(key);
   });
   return unknown.length > 0 ? mismatchText(unknown) : undefined;
+}
+
+/** Describes the settings of a running node that are not in effect, for its status. */
+export function settingNotices(nodeId: string, given: SettingsChanges, actual: Settings): string[] {
+  const policy = openPolicy;
+  return differences({ settings: given, policy }, { settings: actual, policy }).map(
+    (one) => `In the configuration that ${nodeId} was started with, ${stated(one)}.`,
+  );
 }
 
 /** The node's options that are not in effect. */
@@ -147,123 +161,33 @@ function differences(
 ): Difference[] {
   const settings = intendedSettings(cluster.settings);
   const found = declarableSettings.flatMap((name): Difference[] => {
-    const [wanted, actual] = [node.settings[name], settings[name]];
-    return (wanted ?? actual) === actual ? [] : [{ name, key: keyOf(name), wanted, actual }];
+    const [key, wanted, actual] = [settingRules[name].key, node.settings[name], settings[name]];
+    return (wanted ?? actual) === actual ? [] : [{ name, key, wanted, actual }];
   });
   const hasPolicy = isOpenPolicy(node.policy) || isSamePolicy(node.policy, cluster.policy);
   return hasPolicy ? found : [...found, { key: ACCESS_KEY }];
 }
 
-function declaredPolicy({ declaration, genesis }: ClusterConfiguration): AccessPolicy {
-  return declaration && !isOpenPolicy(declaration.policy) ? declaration.policy : genesis.access;
+function settingsAmong({ settings }: NodeConfiguration, keys: readonly string[]): SettingsChanges {
+  const names = declarableSettings.filter((name) => keys.includes(settingRules[name].key));
+  return Object.fromEntries(names.map((name) => [name, settings[name]]));
 }
 
-interface Edit extends Difference {
-  readonly isInEffect: boolean;
+/** Takes the options that `given` lacks from `initial`. */
+function overlaid(initial: InitialConfiguration, given: NodeConfiguration): InitialConfiguration {
+  const access = isOpenPolicy(given.policy) ? initial.access : given.policy;
+  return { ...initial, settings: changedSettings(initial.settings, given.settings), access };
 }
 
-/** The node's edits that no node has declared yet. */
-function newEdits(
-  request: ConfigurationRequest,
-  edited: readonly string[],
+/** Without a declaration, any value but the expected one may come from a command. */
+function emptyDeclaration(
+  { settings, access }: InitialConfiguration,
   cluster: ClusterConfiguration,
-): Edit[] {
-  const { settings, removed } = cluster.declaration ?? noDeclaration;
-  // A capacity implies `lru` only at bootstrap, so a removal never begins to evict more keys.
-  const eviction =
-    cluster.settings.eviction === 'lru' ? {} : { eviction: initialSettings.eviction };
-  const defaults = { ...request.defaults, ...eviction };
-  const edits = declarableSettings.flatMap((name): Edit[] => {
-    const [key, given, actual] = [keyOf(name), request.settings[name], cluster.settings[name]];
-    const isRemoved = given === undefined;
-    const isDeclared = isRemoved ? removed.includes(key) : given === settings[name];
-    if (isDeclared || !edited.includes(key)) return [];
-    const wanted = given ?? defaults[name] ?? actual;
-    return [{ name, key, wanted, actual, isRemoved, isInEffect: wanted === actual }];
-  });
-  const [before, after] = [declaredPolicy(cluster), request.policy];
-  if (!edited.includes(ACCESS_KEY) || isSamePolicy(before, after)) return edits;
-  // Without a declaration, the policy that was edited is unknown.
-  const hasEdit = cluster.declaration && hasPolicyEdit(cluster.policy, before, after);
-  const isInEffect = hasEdit === true || isSamePolicy(cluster.policy, after);
-  return [...edits, { key: ACCESS_KEY, isInEffect }];
-}
-
-function planEdits(
-  request: ConfigurationRequest,
-  edits: readonly Edit[],
-  cluster: ClusterConfiguration & { readonly declaration: Declaration },
-): Decision | string {
-  const last = cluster.declaration;
-  const isOverridden = ({ key }: Edit): boolean => last.overridden.includes(key);
-  // A removal asks for no particular value, so it yields to a command.
-  const conflicts = edits.filter((one) => isOverridden(one) && !one.isInEffect && !one.isRemoved);
-  if (conflicts.length > 0) return conflictText(conflicts);
-  const applied = edits.filter((one) => !isOverridden(one) && !one.isInEffect);
-  const given: SettingsChanges = Object.fromEntries(
-    applied.flatMap(({ name, wanted }) => (name === undefined ? [] : [[name, wanted]])),
-  );
-  const isUncapped =
-    edits.some(({ name }) => name === 'entriesMax') &&
-    (given.entriesMax ?? cluster.settings.entriesMax) === 0;
-  const endsLru = isUncapped && hasImpliedLru(request, cluster.settings, last);
-  const changes = endsLru ? { ...given, eviction: initialSettings.eviction } : given;
-  const replacesPolicy = applied.some(({ key }) => key === ACCESS_KEY);
-  const left = differences(request, {
-    settings: { ...cluster.settings, nextKeyGroups: '', ...changes } as Settings,
-    policy: replacesPolicy ? request.policy : cluster.policy,
-  });
-  const isEdited = (key: string): boolean => edits.some((one) => one.key === key);
-  const isSettled = (key: string): boolean =>
-    edits.some((one) => one.key === key && one.isInEffect) && left.every((one) => one.key !== key);
-  const declared = declarableSettings.flatMap((name) => {
-    const value = (isEdited(keyOf(name)) ? request : last).settings[name];
-    return value === undefined ? [] : [[name, value]];
-  });
-  const removals = edits.filter(({ isRemoved }) => isRemoved).map(({ key }) => key);
-  const declaration: Declaration = {
-    revision: last.revision + 1,
-    settings: Object.fromEntries(declared),
-    policy: isEdited(ACCESS_KEY) ? request.policy : last.policy,
-    removed: [...last.removed.filter((key) => !isEdited(key)), ...removals],
-    overridden: last.overridden.filter((key) => !isSettled(key)),
-    edits: withEdits(
-      last.edits,
-      request,
-      edits.map(({ key }) => key),
-    ),
-  };
-  return {
-    changes,
-    replacesPolicy,
-    declaration: edits.length > 0 ? declaration : undefined,
-    warnings: left.map(overriddenText),
-  };
-}
-
-/** Whether the cluster has `lru` although no option and no command names it. */
-function hasImpliedLru(node: NodeConfiguration, settings: Settings, last: Declaration): boolean {
-  const isNamed = (node.settings.eviction ?? last.settings.eviction) !== undefined;
-  return settings.eviction === 'lru' && !isNamed && !last.overridden.includes(keyOf('eviction'));
-}
-
-/** Counts every value as overridden that neither the node nor the bootstrap accounts for. */
-function firstDeclaration(node: ConfigurationRequest, cluster: ClusterConfiguration): Declaration {
-  const { genesis, settings } = cluster;
-  const unexplained = declarableSettings.filter((name) => {
-    const usual = [genesis.settings[name], node.defaults[name]];
-    return node.settings[name] === undefined && !usual.includes(settings[name]);
-  });
-  const overridden = [
-    ...differences(node, cluster).map(({ key }) => key),
-    ...unexplained.map(keyOf),
-  ];
-  const isUsual = isOpenPolicy(cluster.policy) || isSamePolicy(cluster.policy, genesis.access);
-  if (isOpenPolicy(node.policy) && !isUsual) overridden.push(ACCESS_KEY);
-  const given = declarableSettings.filter((name) => node.settings[name] !== undefined).map(keyOf);
-  const edits = withEdits([], node, isOpenPolicy(node.policy) ? given : [...given, ACCESS_KEY]);
-  const declared = { settings: node.settings, policy: node.policy };
-  return { revision: 1, ...declared, removed: [], overridden, edits };
+): Declaration {
+  const [expected, actual] = [hashesOf({ settings, policy: access }), hashesOf(cluster)];
+  const keys = new Set([...expected.keys(), ...actual.keys()]);
+  const overridden = [...keys].filter((key) => expected.get(key) !== actual.get(key));
+  return { ...noDeclaration, overridden };
 }
 
 /** Replaces the unsafe defaults of an early release with the node's values or today's defaults. */

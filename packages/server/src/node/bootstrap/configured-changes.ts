@@ -1,56 +1,52 @@
-/** Finds the replicated options that have been edited since the node's previous start. */
-import {
-  ACCESS_KEY,
-  type AccessPolicy,
-  declarableSettings,
-  type EditPosition,
-  isOpenPolicy,
-  isSamePolicy,
-  settingRules,
-} from '@cashe/codec';
-import type { ConfigurationRequest } from '@cashe/host';
+/**
+ * Compares a node's replicated options with those of its earlier starts. A start that lacks an
+ * option leaves the record of that option as it is.
+ */
+import { type AccessPolicy, type EditPosition, isOpenPolicy, openPolicy } from '@cashe/codec';
+import { type ConfigurationRequest, hashesOf } from '@cashe/host';
 import type { GivenSettings, NodeOptions } from '../../config/options.js';
 
-/** The replicated options of a node. Its identity file stores those that the cluster accepted. */
+/** The last value of each replicated option that the cluster accepted, in the identity file. */
 export interface Configured {
   readonly settings: GivenSettings;
   readonly groups: number;
   /** Absent if 0.14.0 stopped before it had compared the policy with the cluster's. */
   readonly access?: AccessPolicy | undefined;
-  /** Absent in a record of 0.14.0, for which a removed setting keeps the cluster's value. */
-  readonly removalResets?: true;
   /** The latest edit of each option that the node has passed. */
   readonly seen?: readonly EditPosition[];
   /** The keys whose edits later starts have submitted. The cluster may have applied them. */
   readonly submitted?: readonly string[];
 }
 
-export type ReplicatedOptions = Pick<NodeOptions, 'settings' | 'keyGroups' | 'access'>;
+export type ReplicatedOptions = Pick<
+  NodeOptions,
+  'settings' | 'keyGroups' | 'access' | 'omittedAccess'
+>;
 
 export function configuredBy(
   { settings, keyGroups, access }: ReplicatedOptions,
+  previous: Configured | undefined,
   seen: readonly EditPosition[],
 ): Configured {
-  return { settings, groups: keyGroups, access, removalResets: true, seen };
+  const given = hashesOf({ settings, policy: access });
+  return {
+    settings: { ...previous?.settings, ...settings },
+    groups: keyGroups === 1 ? (previous?.groups ?? 1) : keyGroups,
+    access: isOpenPolicy(access) ? (previous?.access ?? access) : access,
+    seen,
+    submitted: previous?.submitted?.filter((key) => !given.has(key)) ?? [],
+  };
 }
 
-type StartingNode = Pick<ConfigurationRequest, 'defaults' | 'nodeUid'> & {
-  readonly isNewMember: boolean;
-};
-
 export function requestOf(
-  { settings, access: policy }: ReplicatedOptions,
+  { settings, access: policy, omittedAccess: omitted }: ReplicatedOptions,
   previous: Configured | undefined,
-  { defaults, isNewMember, nodeUid }: StartingNode,
+  { isNewMember, nodeUid }: { readonly isNewMember: boolean; readonly nodeUid: string },
 ): ConfigurationRequest {
-  const node = { settings, policy, defaults, nodeUid, seen: previous?.seen ?? [] };
+  const node = { settings, policy, omitted, nodeUid, seen: previous?.seen ?? [] };
   if (previous === undefined)
     return { ...node, edited: [], start: isNewMember ? 'join' : 'upgrade' };
-  const edited: string[] = declarableSettings
-    .filter((name) => settings[name] !== previous.settings[name])
-    .filter((name) => settings[name] !== undefined || previous.removalResets)
-    .map((name) => settingRules[name].key);
-  // Removing the policy is no edit, because it must not open the cluster.
-  const isKept = isOpenPolicy(policy) || (previous.access && isSamePolicy(policy, previous.access));
-  return { ...node, edited: isKept ? edited : [...edited, ACCESS_KEY], start: 'restart' };
+  const before = hashesOf({ settings: previous.settings, policy: previous.access ?? openPolicy });
+  const edited = [...hashesOf(node)].filter(([key, hash]) => hash !== before.get(key));
+  return { ...node, edited: edited.map(([key]) => key), start: 'restart' };
 }

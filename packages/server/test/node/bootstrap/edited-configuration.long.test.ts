@@ -1,6 +1,5 @@
 // Edits the configuration of real nodes, and follows the advice of each message literally.
 import { connectAdmin } from '@cashe/client/admin';
-import { BASE_FORMAT } from '@cashe/codec';
 import { afterEach, expect, it } from '@jest/globals';
 import { cashe } from '../../../../cli/test/support/command.js';
 import type { EmbeddedNodeOptions, RunningNode } from '../../../src/index.js';
@@ -50,17 +49,42 @@ it('lets no late node repeat an edit, and rejects a joining node that differs', 
   expect(await capacityOf(first)).toBe('100');
 });
 
-it('stops for an edit that would override a command, and starts with either value', async () => {
+it("keeps a command's value against an edit, shows the difference, and takes either", async () => {
   let node = await place.node({ capacity: 100 });
   await run(node, 'config set cache.capacity 300');
-  await node.stop();
-  const message = await errorOf({ capacity: 200 });
-  node = await place.node({ capacity: valueIn(message) });
-  expect(await capacityOf(node)).toBe('300');
-  await run(node, commandIn(message));
+  const warnings: string[] = [];
+  const quiet = (): void => undefined;
+  const warn = (_: string, fields?: object): void => void warnings.push(JSON.stringify(fields));
+  const log = { error: quiet, warn, info: quiet, debug: quiet };
+  node = await restarted(node, { capacity: 200, log });
+  const advice = warnings.join();
+  expect(Number(await capacityOf(node))).toBe(valueIn(advice));
+  const status = (): Promise<string> => run(node, 'status --ignore-health');
+  expect(await status()).toContain('cache.capacity is 200, but the cluster has 300');
+  await run(node, commandIn(advice));
+  expect(await status()).not.toContain('but the cluster has');
   node = await restarted(node, { capacity: 200 });
-  expect(await capacityOf(node)).toBe('200');
-  expect(await capacityOf(await restarted(node, {}))).toBe('none');
+  expect(await capacityOf(await restarted(node, { capacity: 400 }))).toBe('400');
+});
+
+it('changes nothing in a start that lacks its options, or a part of its policy', async () => {
+  const access = place.policies.of({ root: everything });
+  const { roles, bindings } = access;
+  const options = { access, capacity: 100, maxBytes: '20MiB', eviction: 'noeviction' } as const;
+  let node = await place.node(options);
+  const state = async (): Promise<unknown[]> => [
+    (await place.policy(node)).tokens,
+    await run(node, `config get --token=${place.policies.secretOf('root')}`),
+  ];
+  const before = await state();
+  node = await restarted(node, {});
+  expect(await state()).toEqual(before);
+  await node.stop();
+  expect(await errorOf({ access: { roles, bindings } })).toContain('access.tokens: []');
+  node = await place.node(options);
+  expect(await state()).toEqual(before);
+  await (await restarted(node, { access: { roles, bindings, tokens: [] } })).stop();
+  await place.node({ access: { roles, bindings } });
 });
 
 it('applies no part of an edit that the cluster rejects', async () => {
@@ -71,32 +95,16 @@ it('applies no part of an edit that the cluster rejects', async () => {
   expect(await capacityOf(await place.node({}))).toBe('none');
 });
 
-it('applies edits only once the upgrade is complete, and ignores none before', async () => {
-  const held = { maxLogFormat: BASE_FORMAT };
-  await (await place.node({ ...held, capacity: 100 })).stop();
-  expect(await errorOf(held)).toContain('cache.capacity was removed');
-  const message = await errorOf({ ...held, capacity: 200 });
-  expect(message).toContain('cluster.max_log_format');
-  let node = await place.node({ ...held, capacity: valueIn(message) });
-  await run(node, commandIn(message));
-  await (await restarted(node, { ...held, capacity: 200 })).stop();
-
-  expect(await errorOf({ capacity: 300 })).toContain('completes an upgrade');
-  // With an edit that is already in effect, the node serves only after it has declared.
-  node = await place.node({ capacity: 200, defaultTtlMs: 0 });
-  expect(await capacityOf(await restarted(node, { capacity: 300 }))).toBe('300');
-});
-
 it('is not ready while the cluster has yet to accept an edit, or its rollback', async () => {
   const first = await place.node({ capacity: 100 });
   const own = { id: 'raft1', join: first.clientAddress, metrics: '127.0.0.1:0' };
   const readiness = async ({ metricsAddress }: RunningNode): Promise<string> =>
     (await fetch(`http://${metricsAddress}/readyz`)).text();
-  const joined = await place.node(own);
+  const joined = await place.node({ ...own, capacity: 100 });
   await until(async () => !(await readiness(joined)).includes('failed'), 'readiness');
   await joined.stop();
   await first.stop();
-  for (const edit of [{ capacity: 200 }, {}]) {
+  for (const edit of [{ capacity: 200 }, { capacity: 100 }]) {
     const node = await place.start({ ...own, ...edit });
     await node.started;
     expect(await readiness(node)).toContain('waits for the cluster to accept its configuration');

@@ -253,7 +253,10 @@ export interface NodeResources {
   certificateExpiryMs?:
     | number
     | undefined;
-  /** Which of these needs attention soon, one sentence each. They do not make the node degraded. */
+  /**
+   * Which of these needs attention soon, and which configured settings are not in effect, one
+   * sentence each. They do not make the node degraded.
+   */
   notices: string[];
 }
 

@@ -231,7 +231,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"diskFreeBytes","jsonName":"disk_free_bytes","kind":"uint64","isOptional":true,"description":"The space that the node can still use on the disk of its data directory; absent if unknown."},
     {"name":"diskBytes","jsonName":"disk_bytes","kind":"uint64","isOptional":true,"description":"The size of that disk."},
     {"name":"certificateExpiryMs","jsonName":"certificate_expiry_ms","kind":"uint64","isOptional":true,"description":"When the node's certificate or its CA expires, in ms since 1970; absent without TLS."},
-    {"name":"notices","jsonName":"notices","kind":"string","isRepeated":true,"description":"Which of these needs attention soon, one sentence each. They do not make the node degraded."},
+    {"name":"notices","jsonName":"notices","kind":"string","isRepeated":true,"description":"Which of these needs attention soon, and which configured settings are not in effect, one sentence each. They do not make the node degraded."},
   ],
   GetOverviewRequest: [
     {"name":"historySeconds","jsonName":"history_seconds","kind":"uint32","description":"The number of points in the history; at most 300, and 1 by default."},

@@ -757,7 +757,7 @@ export interface DeclareRequest {
     | undefined;
   /** The keys that differ from the node's previous start; `access` is the policy. */
   edited: string[];
-  /** The values of settings that are removed from the options. */
+  /** Empty and ignored. A leader of 0.15.0 requires it. */
   defaults:
     | SettingsChanges
     | undefined;
@@ -767,6 +767,8 @@ export interface DeclareRequest {
   seen: EditPosition[];
   /** Random id of the node's data directory. */
   nodeUid: string;
+  /** Those of `roles`, `bindings` and `tokens` that the options of the policy leave out. */
+  omitted: string[];
 }
 
 /** EditPosition names a DeclaredEdit. */
@@ -7531,7 +7533,7 @@ export const ForwardedAdminAnswer: MessageFns<ForwardedAdminAnswer> = {
 };
 
 function createBaseDeclareRequest(): DeclareRequest {
-  return { configuration: undefined, edited: [], defaults: undefined, start: "", seen: [], nodeUid: "" };
+  return { configuration: undefined, edited: [], defaults: undefined, start: "", seen: [], nodeUid: "", omitted: [] };
 }
 
 export const DeclareRequest: MessageFns<DeclareRequest> = {
@@ -7553,6 +7555,9 @@ export const DeclareRequest: MessageFns<DeclareRequest> = {
     }
     if (message.nodeUid !== "") {
       writer.uint32(50).string(message.nodeUid);
+    }
+    for (const v of message.omitted) {
+      writer.uint32(58).string(v!);
     }
     return writer;
   },
@@ -7618,6 +7623,14 @@ export const DeclareRequest: MessageFns<DeclareRequest> = {
             message.nodeUid = reader.string();
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.omitted.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7642,6 +7655,7 @@ export const DeclareRequest: MessageFns<DeclareRequest> = {
         : isSet(object.node_uid)
         ? globalThis.String(object.node_uid)
         : "",
+      omitted: globalThis.Array.isArray(object?.omitted) ? object.omitted.map((e: any) => globalThis.String(e)) : [],
     };
   },
 
@@ -7665,6 +7679,9 @@ export const DeclareRequest: MessageFns<DeclareRequest> = {
     if (message.nodeUid !== "") {
       obj.nodeUid = message.nodeUid;
     }
+    if (message.omitted?.length) {
+      obj.omitted = message.omitted;
+    }
     return obj;
   },
 
@@ -7683,6 +7700,7 @@ export const DeclareRequest: MessageFns<DeclareRequest> = {
     message.start = object.start ?? "";
     message.seen = object.seen?.map((e) => EditPosition.fromPartial(e)) || [];
     message.nodeUid = object.nodeUid ?? "";
+    message.omitted = object.omitted?.map((e) => e) || [];
     return message;
   },
 };
