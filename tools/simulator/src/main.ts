@@ -85,6 +85,7 @@ async function searchSeeds(command: SearchCommand): Promise<number> {
     shardCount,
     recovery,
     memory,
+    configuration: command.configuration,
     onReport,
   });
   say(progress.line(performance.now()));

@@ -12,6 +12,7 @@ export const usage = `usage: sim --seed N [--trace] [--minimise] [--skip-faults 
    --groups N   use N shards instead of the number the seed chooses
    --recovery   check the recovery from a fault while calls arrive at a fixed rate
    --memory     check evictions and expiry in a cache that is filled and resharded
+   --configuration   check edits of the nodes' options among commands and crashes
        --minimise-runs R   runs spent shrinking a failure (default 80; 0 disables)`;
 
 /** Seeds are 32-bit integers. */
@@ -38,6 +39,7 @@ export interface SearchCommand {
   readonly keepGoing: boolean;
   readonly recovery: boolean;
   readonly memory: boolean;
+  readonly configuration: boolean;
   /** Number of shards. If undefined, each seed chooses its own. */
   readonly shardCount: number | undefined;
   readonly minimiseRuns: number;
@@ -69,6 +71,7 @@ const OPTIONS = {
   steady: { type: 'boolean' },
   recovery: { type: 'boolean' },
   memory: { type: 'boolean' },
+  configuration: { type: 'boolean' },
   groups: { type: 'string' },
   from: { type: 'string' },
   jobs: { type: 'string' },
@@ -86,6 +89,7 @@ const SEARCH: readonly Name[] = [
   'groups',
   'recovery',
   'memory',
+  'configuration',
 ];
 /** The options that each mode accepts. Any other option is a usage error. */
 const TAKES: Readonly<Record<string, readonly Name[]>> = {
@@ -100,6 +104,7 @@ const TAKES: Readonly<Record<string, readonly Name[]>> = {
     'steady',
     'recovery',
     'memory',
+    'configuration',
     'groups',
   ] as Name[],
   seeds: SEARCH,
@@ -150,6 +155,7 @@ function replayOf(values: Values): ReplayCommand {
     safetyMs: whole(values, 'safety-ms', 1, 3_600_000),
     recovery: values.recovery === true,
     memory: values.memory === true,
+    configuration: values.configuration === true,
     steady: values.steady === true,
     shardCount: groupsOf(values),
   };
@@ -168,6 +174,7 @@ function searchOf(values: Values): SearchCommand {
     jobs: whole(values, 'jobs', 1, JOBS_MAX) ?? 1,
     recovery: values.recovery === true,
     memory: values.memory === true,
+    configuration: values.configuration === true,
     keepGoing: values['keep-going'] === true,
     shardCount: groupsOf(values),
     minimiseRuns: minimiseRunsOf(values),

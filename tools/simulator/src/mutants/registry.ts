@@ -4,6 +4,7 @@ import { cachingMutants } from './caching-mutants.js';
 import { changeLogMutants } from './change-log-mutants.js';
 import { clientMutants } from './client-mutants.js';
 import { commandMutants } from './command-mutants.js';
+import { configurationMutants } from './configuration-mutants.js';
 import { coreMutants } from './core-mutants.js';
 import { earlyRoundMutants } from './early-round-mutants.js';
 import { edgeMutants } from './edge-mutants.js';
@@ -58,6 +59,7 @@ export const mutants: readonly Mutant[] = [
   ...clientMutants,
   ...orderMutants,
   ...regressionMutants,
+  ...configurationMutants,
   ...[...cachingMutants, ...loaderMutants, ...edgeMutants].map((mutant) => ({
     ...mutant,
     isSimulated: false,

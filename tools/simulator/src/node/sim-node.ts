@@ -30,6 +30,7 @@ import {
   foundersHash,
   keepRecordCurrent,
   type Pausing,
+  type StartingConfiguration,
   Storage,
 } from '@cashe/server/simulation';
 import { type DamageKind, damage } from '../environment/damage.js';
@@ -61,6 +62,9 @@ interface Process {
   readonly storage: Storage;
 }
 
+type Starting = ConstructorParameters<typeof StartingConfiguration>;
+type Applied = Parameters<ApplyObserver>;
+
 export class SimNode implements SimulatedNode {
   readonly index: number;
   readonly nodeId: string;
@@ -81,6 +85,9 @@ export class SimNode implements SimulatedNode {
   founders: BootstrapHandler | undefined;
   joinThrough: string | undefined;
   rejoin = false;
+  /** Submits the node's replicated options at a start. Only a configuration run has any. */
+  configure: ((start: Omit<Starting[0], 'options'>, ports: Starting[1]) => void) | undefined;
+  afterApply: ((group: number, entry: Applied[1], store: Applied[3]) => void) | undefined;
   calls: CheckedCalls | undefined;
   cluster: Cluster | undefined;
   #disk: MemoryDisk = new MemoryDisk();
@@ -157,13 +164,14 @@ export class SimNode implements SimulatedNode {
     this.nodeUid = storage.nodeUid;
     this.isRetired = storage.removedIdentity() !== undefined;
     let admission = existingAdmission(options, storage);
-    if (admission === undefined) {
+    const isNewMember = admission === undefined;
+    if (isNewMember) {
       storage.prepareLog();
       const ports = simAdmissionPorts(this.world, this, alive);
       admission = await admit(options, this.#admissionContext(process), storage, ports);
     }
     if (admission === undefined || !alive()) return;
-    await this.#startCluster(process, admission);
+    await this.#startCluster(process, admission, isNewMember);
   }
 
   async #open(alive: () => boolean): Promise<Process> {
@@ -199,7 +207,7 @@ export class SimNode implements SimulatedNode {
     return { scheduler, signal, random: () => this.random.fraction() };
   }
 
-  async #startCluster(process: Process, admission: Admission): Promise<void> {
+  async #startCluster(process: Process, admission: Admission, isNewMember: boolean): Promise<void> {
     const { alive, clock, scheduler, storage } = process;
     const { world } = this;
     const openLog = await storage.log(admission);
@@ -247,6 +255,15 @@ export class SimNode implements SimulatedNode {
     cluster.start();
     const pausing = this.#pausing(process);
     keepRecordCurrent(calls, identity, this.#logger(), pausing, cluster);
+    this.configure?.(
+      { genesis: admission.genesis, previous: admission.identity.configured, isNewMember, nodeUid },
+      {
+        calls,
+        pausing,
+        log: this.#logger(),
+        record: (configured) => storage.amendIdentity({ configured }),
+      },
+    );
   }
 
   /**
@@ -428,6 +445,7 @@ export class SimNode implements SimulatedNode {
     if (group === 0) groups.coverage.applied(store);
     try {
       groups.watch(group).ledger.applied(this.nodeId, entry, { result, store }, time.nowMs);
+      this.afterApply?.(group, entry, store);
     } catch (error) {
       if (!(error instanceof SimulationFailure)) throw error;
       this.world.fail(error);

@@ -132,6 +132,8 @@ export class ReferenceStore {
    * Whether key groups and budgets may change. That depends on placement, which the model lacks.
    */
   mayRegroup = true;
+  /** The revision of the last edit of the configuration. */
+  #declaredRevision = 0;
   #prepared: SpanPrepare | undefined;
   #restartsLeases = false;
 
@@ -317,7 +319,7 @@ export class ReferenceStore {
   #execute(control: ControlOp | undefined, index: number): Code | undefined {
     const { nowMs } = this.#cache;
     if (control?.kind === 'openSession') return this.#sessions.open(index, control.owner, nowMs);
-    if (control?.kind === 'changeSettings') return this.#change(control);
+    if (control?.kind === 'changeSettings') return this.#edit(control, index);
     if (control?.kind === 'setAccess') return this.access.set(control, index);
     if (control?.kind === 'moveSlots') return this.#moveSlots(control, index);
     if (control?.kind === 'moveKeys') return this.#importing(() => this.#moveKeys(control));
@@ -325,6 +327,22 @@ export class ReferenceStore {
       return this.#setBudget(control.slots, control.isSoft ? this.#keptSlots(0) : 0);
     if (control?.kind !== 'closeSession') return undefined;
     return this.#sessions.close(control.session, control.principal);
+  }
+
+  /** An edit of the configuration applies whole, and only to the state that it was planned for. */
+  #edit(control: ChangeSettings, index: number): Code {
+    if (control.declares === undefined) return this.#change(control);
+    const { accessRevision, declaration, replacesPolicy, settingsRevision } = control.declares;
+    const isOvertaken =
+      settingsRevision !== this.settingsRevision ||
+      accessRevision !== this.access.revision ||
+      declaration.revision <= this.#declaredRevision;
+    const code = isOvertaken ? Code.RETRY : this.#change(control);
+    if (code !== Code.OK) return code;
+    this.#declaredRevision = declaration.revision;
+    if (!replacesPolicy) return code;
+    const { policy } = declaration;
+    return this.access.set({ kind: 'setAccess', policy, expectedRevision: accessRevision }, index);
   }
 
   /**

@@ -7,6 +7,7 @@ import type { SeededRandom } from '../environment/random.js';
 import { memorySwarm } from './memory.js';
 import { recoverySwarm } from './recovery.js';
 import { type Swarm, swarmOf, withStrandedLeaders } from './swarm.js';
+import { configurationSwarm } from './swarm-configuration.js';
 import { withSharding, withSlotHash } from './swarm-sharding.js';
 
 export interface RunPlan {
@@ -30,6 +31,8 @@ export interface RunPlan {
   readonly recovery: boolean;
   /** Check evictions and expiry in a cache that is filled and resharded; see memory.ts. */
   readonly memory: boolean;
+  /** Check edits of the nodes' configuration; see configuration.ts. */
+  readonly configuration: boolean;
 }
 
 export function planOf(seed: number): RunPlan {
@@ -44,11 +47,13 @@ export function planOf(seed: number): RunPlan {
     steady: false,
     recovery: false,
     memory: false,
+    configuration: false,
   };
 }
 
 function drawnSwarm(random: SeededRandom, plan: RunPlan): Swarm {
   const drawn = swarmOf(random);
+  if (plan.configuration) return configurationSwarm(random, steadyLoad(drawn));
   if (plan.memory) return memorySwarm(random, steadyLoad(drawn));
   if (plan.recovery) return recoverySwarm(random, steadyLoad(drawn));
   if (plan.steady) return steadyLoad(drawn);
@@ -73,6 +78,7 @@ export function replayOptions(plan: RunPlan): string {
   const words = [`--seed ${plan.seed}`];
   if (plan.recovery) words.push('--recovery');
   if (plan.memory) words.push('--memory');
+  if (plan.configuration) words.push('--configuration');
   if (plan.steady) words.push('--steady');
   if (plan.shardCount !== undefined) words.push(`--groups ${plan.shardCount}`);
   if (plan.skipFaults.size > 0) words.push(`--skip-faults ${formatRanges(plan.skipFaults)}`);

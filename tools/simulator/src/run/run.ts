@@ -1,3 +1,4 @@
+import { runConfiguration } from './configuration.js';
 import { SimulationFailure } from './failure.js';
 import { runMemory } from './memory.js';
 import { runRecovery } from './recovery.js';
@@ -27,8 +28,7 @@ export async function runPlan(plan: RunPlan, tracer?: Tracer): Promise<SeedResul
   const simulation = new Simulation(plan, tracer);
   const { swarm } = simulation;
   try {
-    const special = plan.memory ? runMemory : plan.recovery ? runRecovery : undefined;
-    const result = await (special?.(simulation) ?? simulation.run());
+    const result = await runWorkload(plan, simulation);
     return { kind: 'passed', seed, swarm, result };
   } catch (error) {
     const failure =
@@ -37,6 +37,12 @@ export async function runPlan(plan: RunPlan, tracer?: Tracer): Promise<SeedResul
         : new SimulationFailure('crash', (error as Error).message, error);
     return { kind: 'failed', seed, swarm, failure, stats: simulation.stats() };
   }
+}
+
+function runWorkload(plan: RunPlan, simulation: Simulation): Promise<SimulationResult> {
+  if (plan.configuration) return runConfiguration(simulation);
+  if (plan.memory) return runMemory(simulation);
+  return plan.recovery ? runRecovery(simulation) : simulation.run();
 }
 
 /** A one-line summary, identical for the same seed and code. */

@@ -10,6 +10,7 @@ interface SearchOptions {
   readonly shardCount: number | undefined;
   readonly recovery?: boolean;
   readonly memory?: boolean;
+  readonly configuration?: boolean;
   readonly onReport: (report: RunReport) => void;
 }
 
@@ -22,6 +23,7 @@ export async function search(options: SearchOptions): Promise<readonly RunReport
     shardCount,
     recovery = false,
     memory = false,
+    configuration = false,
     onReport,
   } = options;
   const failed: RunReport[] = [];
@@ -29,7 +31,7 @@ export async function search(options: SearchOptions): Promise<readonly RunReport
     while (keepGoing || failed.length === 0) {
       const seed = nextSeed();
       if (seed === undefined) return;
-      const report = await run({ ...planOf(seed), shardCount, recovery, memory });
+      const report = await run({ ...planOf(seed), shardCount, recovery, memory, configuration });
       onReport(report);
       if (report.failure !== undefined) failed.push(report);
     }

@@ -39,6 +39,7 @@ describe('the command line', () => {
       steady: true,
       recovery: true,
       memory: false,
+      configuration: false,
       shardCount: 3,
     };
     const options = replayOptions(plan);
