@@ -9,7 +9,7 @@ export type Option = (typeof OPTIONS)[number];
 /** For `access`, the number names a policy, and 0 is the open one. */
 export type Values = Readonly<Record<Option, number>>;
 
-export interface Start {
+interface Start {
   readonly nodeId: string;
   readonly given: Partial<Values>;
   /** The start has a policy without its tokens, which is not in `given`. */

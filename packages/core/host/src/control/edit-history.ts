@@ -17,7 +17,7 @@ import { Hash64 } from '@cashe/store';
 import type { ConfigurationRequest } from '../ports.js';
 
 /** An option that a node has. `number` is that of the latest edit that the node has passed. */
-export interface PlacedOption extends EditPosition {
+interface PlacedOption extends EditPosition {
   /** Whether the node has an edit that the cluster has not had yet. */
   readonly isNew: boolean;
 }

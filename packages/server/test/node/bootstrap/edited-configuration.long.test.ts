@@ -63,8 +63,7 @@ it("keeps a command's value against an edit, shows the difference, and takes eit
   expect(await status()).toContain('cache.capacity is 200, but the cluster has 300');
   await run(node, commandIn(advice));
   expect(await status()).not.toContain('but the cluster has');
-  node = await restarted(node, { capacity: 200 });
-  expect(await capacityOf(await restarted(node, { capacity: 400 }))).toBe('400');
+  expect(await capacityOf(await restarted(node, { capacity: 200 }))).toBe('200');
 });
 
 it('changes nothing in a start that lacks its options, or a part of its policy', async () => {
