@@ -49,12 +49,18 @@ it('applies timeoutMs to an entry that its loop has moved on from', async () => 
   expect(errors).toEqual([['DEADLINE_EXCEEDED', '1-0']]);
 });
 
-it('gives up the oldest of too many unsettled entries, and reports that once', async () => {
+it('takes no more than 10,000 unsettled entries, until one is settled', async () => {
   await add(...Array(10_002).keys());
-  const entries = commands.consume('jobs', member('c', { count: 1000, claimAfterMs: 4000 }));
-  for (let at = 0; at < 10_002; at++) await take(entries);
-  const again = take(entries);
-  await cluster.advance(9000);
-  expect(await again).toMatchObject({ id: '1-0', deliveries: 2 });
-  expect(errors).toEqual([['RESOURCE_EXHAUSTED', '1-0']]);
+  const entries = commands.consume('jobs', member('c', { count: 1000 }));
+  const first = await take(entries);
+  for (let at = 1; at < 10_000; at++) await take(entries);
+  const taken = [];
+  const waits = [take(entries), take(entries)].map(async (job) => taken.push((await job)?.id));
+  await cluster.advance(500);
+  expect(taken).toEqual([]);
+  await first.ack();
+  await cluster.advance(100);
+  expect(taken).toEqual(['10001-0']);
+  await Promise.all([entries.return(), ...waits]);
+  expect([taken, errors]).toEqual([['10001-0', undefined], []]);
 });

@@ -45,7 +45,7 @@ async function* jobsOf(
   const pageSize = count > 0 ? count : ENTRIES_PER_PAGE;
   const claimable = options.maxDeliveries === undefined ? pageSize : 1;
   const consumer = new Consumer(ports, key, options, false);
-  const unsettled = new UnsettledEntries(consumer);
+  const unsettled = new UnsettledEntries(consumer, ports.time);
   /** The entry that the application's loop body is processing, while the generator is suspended. */
   let current: Lease | undefined;
   let released: Promise<void> | undefined;
@@ -68,14 +68,19 @@ async function* jobsOf(
       if (next === undefined) break;
       const [job, lease] = next;
       let handedBack: Promise<void> | undefined;
-      consumer.runs.begin(lease, (error) => {
+      const timeOut = (error: CasheError): void => {
         handedBack = handBack(consumer, job, lease, error, lease === current);
-      });
+        lease.lost.abort(error);
+      };
+      consumer.runs.begin(lease, timeOut);
       current = lease;
+      unsettled.isLoopBusy = true;
       yield Object.defineProperties(job, HIDDEN);
       current = undefined;
-      unsettled.keep(lease);
+      unsettled.isLoopBusy = false;
+      unsettled.keep(lease, options.timeoutMs === undefined ? timeOut : undefined);
       await handedBack;
+      await unsettled.room();
     }
     if (signal?.aborted) throw abortedError(signal, undefined);
   } catch (error) {

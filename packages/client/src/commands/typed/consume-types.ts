@@ -26,7 +26,8 @@ export interface ConsumeOptions {
   readonly removeFinished?: boolean | undefined;
   /**
    * The time limit of one delivery, in ms. At the limit, the entry's `signal` is aborted, and the
-   * entry is reported to `onError` and handed back. Default: no limit.
+   * entry is reported to `onError` and handed back. It includes the time in your own pool.
+   * Default: no limit, but `consume` hands back an entry that its loop has forgotten for an hour.
    */
   readonly timeoutMs?: number | undefined;
   /**
