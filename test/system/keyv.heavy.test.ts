@@ -1,10 +1,13 @@
 // Runs Keyv's conformance suite on the packed store against three real nodes. The suite, Keyv 6
 // and NestJS are installed from keyv/package.json, which keeps them out of the root's `npm ci`.
-import { cpSync } from 'node:fs';
+import { cpSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { expectNoHiddenFailure } from '../../packages/integrations/keyv/test/support/failure-model.js';
 import { expectLikeMap } from '../../packages/integrations/keyv/test/support/map-model.js';
+import { lockNewestLibraries } from './support/newest-libraries.js';
 import { Project, repository } from './support/projects.js';
 
 const project = new Project();
@@ -12,6 +15,7 @@ let cluster: ClusterProcess;
 
 beforeAll(async () => {
   cpSync(join(__dirname, 'keyv'), project.directory, { recursive: true });
+  await lockNewestLibraries(project.directory, project.env);
   const tarballs = (await project.pack()).filter((path) =>
     /cashe-(client|codec|keyv|proto)-[^/]*$/.test(path),
   );
@@ -38,20 +42,69 @@ it('keeps invalidations final under NestJS and cache-manager', async () => {
 });
 
 const majors = [
-  ['5', 'keyv'],
-  ['6', 'keyv6'],
+  ['5', 'keyv5'],
+  ['6', 'keyv'],
 ];
 
-it.each(majors)('behaves like a Map through failovers under Keyv %s', async (_, installedAs) => {
+/** Returns the store's package, on this version of Keyv. */
+function withKeyv(installedAs: string): Promise<typeof import('@cashe/keyv')> {
   jest.resetModules();
-  jest.doMock('keyv', () =>
-    jest.requireActual(project.path(`node_modules/${installedAs}/dist/index.cjs`)),
-  );
-  const { createKeyv } = await import('@cashe/keyv');
+  const keyv = installed(installedAs);
+  jest.doMock('keyv', () => keyv);
+  return import('@cashe/keyv');
+}
+
+function installed(name: string) {
+  return jest.requireActual(createRequire(project.path('index.js')).resolve(name));
+}
+
+const readme = readFileSync(join(repository, 'packages/integrations/keyv/README.md'), 'utf8');
+/** The setups of the README. */
+const setups = {
+  keyv: () => (store) => store.on('error', () => {}),
+  'cache-manager':
+    ({ createCache }) =>
+    (store) => {
+      const cache = createCache({ stores: [store] });
+      const { del, mdel, mset } = cache;
+      return { ...cache, wrap: store.wrap, setMany: mset, delete: del, deleteMany: mdel };
+    },
+  cacheable:
+    ({ Cacheable }) =>
+    (store) => {
+      const [setup] = /new Cacheable\(.*?\)(?=`)/.exec(readme);
+      const cache = new Function('Cacheable', 'store', `return ${setup}`)(Cacheable, store);
+      // cacheable catches the errors of these calls, and returns false.
+      for (const name of ['set', 'setMany']) {
+        const write = cache[name].bind(cache);
+        cache[name] = async (...args) => (await write(...args)) || Promise.reject(new Error(name));
+      }
+      return Object.assign(cache, { wrap: store.wrap });
+    },
+};
+
+it.each([
+  ['keyv5', 'keyv5'],
+  ['keyv', 'keyv'],
+  ['cache-manager7', 'keyv5'],
+  ['cache-manager7', 'keyv'],
+  ['cache-manager', 'keyv'],
+  ['cacheable2', 'keyv5'],
+  ['cacheable3', 'keyv'],
+  ['cacheable', 'keyv'],
+])('hides no failure of an outage or a full cache under %s with %s', async (library, keyv) => {
+  const { createKeyv } = await withKeyv(keyv);
+  const inMemory = new (await import('@cashe/testing')).TestCluster();
+  const open = setups[library.replace(/\d+$/, '')](installed(library));
+  await expectNoHiddenFailure(inMemory, createKeyv, open).finally(() => inMemory.close());
+});
+
+it.each(majors)('behaves like a Map through failovers under Keyv %s', async (_, installedAs) => {
+  const { createKeyv } = await withKeyv(installedAs);
   const connection = { endpoints: cluster.endpoints, timeoutMs: 100_000 };
   const options = { namespace: `model-${installedAs}`, ttl: 3_600_000 };
   const instances = [createKeyv(connection, options), createKeyv(connection, options)];
-  expect('setRaw' in instances[0]).toBe(installedAs === 'keyv6');
+  expect('setRaw' in instances[0]).toBe(installedAs === 'keyv');
   async function killLeader(): Promise<void> {
     await (await cluster.leader()).restart();
     await cluster.waitUntilServing();
@@ -80,7 +133,7 @@ it.each(majors)('conforms and type-checks under Keyv %s', async (major, installe
   project.write(
     `v${major}/types.ts`,
     `import { createKeyv, KeyvCashe } from '@cashe/keyv';
-    import { createCache } from 'cache-manager';
+    import { createCache } from '${major === '5' ? 'cache-manager7' : 'cache-manager'}';
     import { Keyv } from 'keyv';
     const connection = { endpoints: ['localhost:3000'] };
     createCache().wrap = createKeyv(connection, { ttl: 1 }).wrap;

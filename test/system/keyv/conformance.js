@@ -5,11 +5,11 @@ import { after, afterEach, beforeEach, describe, it } from 'node:test';
 import { connect } from '@cashe/client';
 import { createKeyv, KeyvCashe } from '@cashe/keyv';
 import keyvTestSuite, { keyvIteratorTests } from '@keyv/test-suite';
-import { createCache } from 'cache-manager';
 import { expect } from 'expect';
 import { Keyv } from 'keyv';
 
 const isKeyv6 = process.env.KEYV_MAJOR === '6';
+const { createCache } = await import(isKeyv6 ? 'cache-manager' : 'cache-manager7');
 const connection = { endpoints: process.env.CASHE_ENDPOINTS.split(','), timeoutMs: 100_000 };
 const client = await connect(connection);
 after(() => client.close());
@@ -140,8 +140,19 @@ it('serves cache-manager', async () => {
 
 it('serves cacheable', async () => {
   const { Cacheable } = await import(isKeyv6 ? 'cacheable' : 'cacheable2');
-  const secondary = () => createKeyv(client, { namespace: 'layered', ttl });
-  await new Cacheable({ secondary: secondary() }).set('k', 'shared');
-  expect(await new Cacheable({ secondary: secondary() }).get('k')).toBe('shared');
+  const primary = () => createKeyv(client, { namespace: 'layered', ttl });
+  await new Cacheable({ primary: primary() }).set('k', 'shared');
+  expect(await new Cacheable({ primary: primary() }).get('k')).toBe('shared');
   expect(await client.ttl('keyv:layered:k')).toBeGreaterThan(0);
+});
+
+it('takes a TTL of 0 in wrap as Keyv does in set', async () => {
+  const keyv = createKeyv(client, { namespace: 'zero', ttl });
+  await keyv.clear();
+  await keyv.set('set', 1, 0);
+  expect(await keyv.wrap('wrap', () => 1, 0)).toBe(1);
+  expect(await keyv.hasMany(['set', 'wrap'])).toEqual([!isKeyv6, !isKeyv6]);
+  // As the store's default, 0 means "no TTL" in both versions.
+  await createKeyv(client, { namespace: 'zero', ttl: 0 }).wrap('default', () => 1);
+  expect(await keyv.has('default')).toBe(true);
 });

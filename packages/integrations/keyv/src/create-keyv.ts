@@ -21,7 +21,7 @@ class StoreOfInstance extends KeyvCashe {
 
 /**
  * Returns a Keyv instance backed by Cashe, with a `wrap` that keeps invalidations final. Its other
- * calls reject during an outage, where a plain Keyv 5 instance would report a miss.
+ * calls reject if they fail, where a plain Keyv instance may report a miss or return false.
  */
 export function createKeyv<Value = unknown>(
   connection: Connection | undefined,
@@ -35,19 +35,33 @@ export function createKeyv<Value = unknown>(
     );
   }
   const store = new StoreOfInstance(connection, { keyPrefix });
+  const throwOnErrors = Reflect.get(keyvOptions, 'throwOnErrors') !== false;
   // `throwOnErrors` and `useKeyPrefix` make Keyv 5 behave like Keyv 6, which ignores them. The
   // explicit namespace makes both versions use the same keys.
   const keyv = new Keyv<Value>({
-    throwOnErrors: true,
     useKeyPrefix: false,
     ...keyvOptions,
+    ...{ throwOnErrors },
     namespace: keyvOptions.namespace ?? 'keyv',
     store,
   });
-  // Keyv 6 rejects a failed call unless it has a listener.
-  if (Reflect.get(keyvOptions, 'throwOnErrors') === false) keyv.on('error', () => {});
+  if (!throwOnErrors) keyv.on('error', () => {});
+  else if (!('throwOnErrors' in (keyv as object))) rejectDespiteListeners(keyv);
   explainWrapping(keyv);
   return Object.assign(keyv, { wrap: store.attach(keyv) });
+}
+
+/**
+ * Keyv 6 rejects a failed call only if emitting the error throws, which it does not once there is a
+ * listener. Libraries such as cache-manager add one, and then take the call for a success.
+ */
+function rejectDespiteListeners(keyv: Keyv): void {
+  const { emit } = keyv;
+  keyv.emit = (event: string, ...args: unknown[]) => {
+    const result = Reflect.apply(emit, keyv, [event, ...args]);
+    if (event === 'error') throw args[0];
+    return result;
+  };
 }
 
 /**

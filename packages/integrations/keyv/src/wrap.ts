@@ -102,7 +102,9 @@ async function getOrLoad<T>(
   async function loadText(): Promise<string | undefined> {
     const value = await load();
     if (value === undefined) return undefined;
-    const ms = (typeof ttl === 'function' ? ttl(value) : ttl) ?? keyv.ttl ?? 0;
+    const given = typeof ttl === 'function' ? ttl(value) : ttl;
+    // To Keyv 6, a call's TTL of 0 has already passed.
+    const ms = given === 0 && 'encode' in keyv ? -1 : (given ?? keyv.ttl ?? 0);
     const ttlMs = toTtlMs(ms);
     loaded = { text: await encode(keyv, { value, expires: ttlMs && Date.now() + ttlMs }), ttl: ms };
     return loaded.text;
@@ -130,7 +132,7 @@ async function getOrLoad<T>(
   return text === undefined ? {} : decode(keyv, text);
 }
 
-/** With 0, which to Keyv means "no TTL", the value gets the default TTL of `getOrSet`. */
+/** With 0, which to Keyv 5 means "no TTL", the value gets the default TTL of `getOrSet`. */
 function freshMsOf(ttl: number, refreshMs: number): number | null | undefined {
   if (ttl <= 0) return ttl === 0 ? undefined : 0;
   const ttlMs = toTtlMs(ttl);

@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Keyv } from 'keyv';
 import { stopRealTime } from '../../testing/test/support/real-time.js';
 import { createKeyv, KeyvCashe } from '../src/index.js';
+import { expectNoHiddenFailure } from './support/failure-model.js';
 
 stopRealTime();
 
@@ -137,6 +138,12 @@ it('never reports success for a write or removal that an outage has stopped', as
   ];
   const { value } = await timedOut(Promise.allSettled(calls));
   expect(value.map(({ status }) => status)).toEqual(calls.map(() => 'rejected'));
+});
+
+it('hides no failure from a caller, although `error` has a listener', async () => {
+  const create = (connection, options) =>
+    createKeyv(connection, { ...options, throwOnErrors: undefined });
+  await expectNoHiddenFailure(cluster, create, (store) => store.on('error', () => {}));
 });
 
 it('names the NestJS version that it needs, if another Keyv takes it for a store', () => {
