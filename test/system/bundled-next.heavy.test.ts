@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { freePorts, waitUntil } from '@cashe/bench';
 import { beforeAll, expect, it } from '@jest/globals';
 import { EXPECTED, projectWithServices } from './bundled/services.js';
+import { lockNewestLibraries } from './support/newest-libraries.js';
 import { repository } from './support/projects.js';
 
 const BUILD_MS = 900_000;
@@ -15,6 +16,7 @@ beforeAll(async () => {
   for (const file of ['package.json', 'package-lock.json', '.npmrc']) {
     cpSync(join(repository, 'test/system/frameworks', file), project.path(file));
   }
+  await lockNewestLibraries(project.directory, project.env);
   const tarballs = (await project.pack()).filter((one) =>
     /-(client|codec|engine|postgres)-\d/.test(one),
   );

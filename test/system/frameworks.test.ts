@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import { lockNewestLibraries } from './support/newest-libraries.js';
 import { Project, repository } from './support/projects.js';
 
 const HOUR_MS = 3_600_000;
@@ -56,6 +57,7 @@ function typeErrorsIn(file: string): Promise<string> {
 beforeAll(async () => {
   cpSync(join(__dirname, 'frameworks'), project.directory, { recursive: true });
   cpSync(join(repository, 'docs/guides'), project.path('guides'), { recursive: true });
+  await lockNewestLibraries(project.directory, project.env);
   await project.run('npm', 'ci', '--prefer-offline');
   const packages = ['client', 'codec', 'engine'];
   for (const path of packages.flatMap((name) => [`${name}/package.json`, `${name}/dist`])) {

@@ -3,6 +3,7 @@ import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { lockNewestLibraries } from './newest-libraries.js';
 
 export const repository = join(__dirname, '../../..');
 
@@ -52,6 +53,7 @@ export class Project {
   /** Copies redis-libraries/ into this project. Its packages are installed once for all tests. */
   async installRedisLibraries(): Promise<void> {
     cpSync(join(__dirname, '../redis-libraries'), this.directory, { recursive: true });
+    await lockNewestLibraries(this.directory, this.env);
     const shared = join(repository, '.tsbuild/redis-libraries');
     mkdirSync(shared, { recursive: true });
     const script = `
