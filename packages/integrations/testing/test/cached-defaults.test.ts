@@ -17,9 +17,9 @@ beforeEach(() => {
 afterEach(() => cluster.close());
 
 it.each([
-  [{}, HOUR_MS],
-  [{ ttlMs: null }, null],
-])('stores every kind of result with %j for %s ms', async (options, ttlMs) => {
+  [{}, HOUR_MS, HOUR_MS],
+  [{ ttlMs: null }, null, 365 * 24 * HOUR_MS],
+])('stores every kind of result with %j for %s ms', async (options, ttlMs, ofFunctionMs) => {
   const rows = cashe.namespace('rows', options);
   await cashe.cached('f', () => 1, options)();
   await cashe.getOrSet('one', () => '1', { ...options, ttlMsOf: () => undefined });
@@ -29,8 +29,22 @@ it.each([
   await cashe.setLoaded('loaded', '1', (await cashe.getForLoad('loaded')).loadToken, options);
   const ttls = [];
   for await (const { key } of cashe.scan()) ttls.push(await cashe.ttl(key));
-  expect(ttls).toEqual(Array(6).fill(ttlMs));
+  expect(ttls.sort()).toEqual([ofFunctionMs, ...Array(5).fill(ttlMs)]);
 });
+
+it.each([{ ttlMs: null }, { ttlMsOf: () => null }, { ttlMs: null, version: 'own' }])(
+  'lets new results and a queue evict the results of old deployments with %o',
+  async (options) => {
+    await cashe.admin.changeSettings({ changes: { entriesMax: 10, eviction: 'volatile-lru' } });
+    for (const release of '123') {
+      const given = { ...options, version: options.version && release, storeInBackground: false };
+      const article = cluster.connect({ appVersion: release }).cached('article', (id) => id, given);
+      for (let id = 0; id < 10; id++) await article(id);
+      expect(await article.explain(9)).toMatchObject({ isCached: true });
+    }
+    expect(await cashe.commands.rpush('jobs', 'job')).toBe(1);
+  },
+);
 
 it('shares results only within one version and text, and invalidations between all', async () => {
   const release = fc.record({

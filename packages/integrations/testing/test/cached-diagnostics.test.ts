@@ -45,6 +45,15 @@ describe('a name that is defined again', () => {
   });
 });
 
+it('gets no results of an earlier start of a development server', async () => {
+  const env = jest.replaceProperty(process, 'env', { ...process.env, NODE_ENV: 'development' });
+  const starts = ['old', 'edited'].map((edit) =>
+    cluster.connect().cached('invoice', () => edit, { storeInBackground: false }),
+  );
+  env.restore();
+  expect([await starts[0](), await starts[1]()]).toEqual(['old', 'edited']);
+});
+
 it('caches no result that was built from that of another client', async () => {
   let cents = 12;
   const price = cluster.connect().cached('price', () => cents);

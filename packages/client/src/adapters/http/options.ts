@@ -41,7 +41,7 @@ export interface HttpCacheOptions<Req>
    */
   readonly ignoreHeaders?: readonly string[] | undefined;
   /**
-   * The longest time that a response is kept, or `null` for no limit. Default: 60,000, or the
+   * The longest time that a response is kept, or `null` for a year. Default: 60,000, or the
    * cluster's `cache.default_ttl_ms` if that is shorter.
    */
   readonly ttlMs?: number | null | undefined;

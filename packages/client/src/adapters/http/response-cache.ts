@@ -3,6 +3,7 @@
  * as a cached function. See docs/internals/caching.md#http-responses.
  */
 import { AsyncResource } from 'node:async_hooks';
+import { hash } from 'node:crypto';
 import { printable, quoted } from '@cashe/codec/api';
 import { invalid } from '@cashe/engine/api';
 import type { Cashe } from '../../api/cashe.js';
@@ -137,7 +138,9 @@ export class ResponseCache<Req extends object> {
   #connect(cashe: Cashe): Connected {
     const { name, near, tags, timeoutMs } = this.#options;
     const ofCode = versionOf(cashe, this.#options.version, `the HTTP cache ${quoted(name)}`);
-    const version = digestOf(JSON.stringify([RULES_VERSION, ofCode, this.#handler?.toString()]));
+    const code = JSON.stringify([RULES_VERSION, ofCode, this.#handler?.toString()]);
+    // Hexadecimal digits never spell a placeholder.
+    const version = hash('sha256', code);
     const handle = Object.assign((_key: string, run?: Run) => run!(), {
       [HANDLES_REQUESTS]: onWrite,
     });

@@ -15,12 +15,13 @@ export class FunctionNames {
   readonly #lengths = new Map<string, number>();
 
   /**
-   * Returns the digest of `code` that ends the keys of the function's results. A development server
-   * defines a function again after an edit of code that it uses, so a redefinition gets new keys.
+   * Returns the digest of `code` that ends the keys of the function's results. In development, the
+   * code changes while its version does not, so each definition gets new keys.
    */
   define(name: string, length: number, code: readonly string[]): string {
     const earlier = this.#lengths.get(name);
-    if (earlier !== undefined && process.env['NODE_ENV'] !== 'development') {
+    const isDevelopment = process.env['NODE_ENV'] === 'development';
+    if (earlier !== undefined && !isDevelopment) {
       throw invalid(
         `this client already has a cached function or an HTTP cache named ${quoted(name)}: ` +
           'define it once and pass what differs, such as the tenant, as an argument, or give ' +
@@ -34,7 +35,7 @@ export class FunctionNames {
     }
     // Redefinitions share their tags. If their lengths differ, 0 (unknown) selects the most tags.
     this.#lengths.set(name, (earlier ?? length) === length ? length : 0);
-    const texts = earlier === undefined ? code : [...code, randomFraction()];
+    const texts = isDevelopment ? [...code, randomFraction()] : code;
     return createHash('sha256').update(JSON.stringify(texts)).digest('base64url').slice(0, 10);
   }
 

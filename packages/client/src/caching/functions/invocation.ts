@@ -23,6 +23,12 @@ import { LogView } from './log-view.js';
 import { keyOnShard, Original } from './shard-copies.js';
 import { firstTtlMsIn } from './stored-form.js';
 
+/**
+ * The TTL of a result that has none. A deployment leaves results that nobody reads again, and by
+ * default a cluster evicts only keys with a TTL.
+ */
+const UNLIMITED_TTL_MS = 365 * 24 * 3_600_000;
+
 /** A load shares this many of the inner results that it has computed itself. */
 const RERUNS_MAX = 16_384;
 /** Once this many shards have failed a call or its inner calls, they all skip the cluster. */
@@ -390,7 +396,8 @@ class Invocation<Args extends unknown[], Value> implements Source<Answer<Value>>
     run.addTags(
       this.#caching.functions.tagsFor(fullTags('', options.tagsOfValue?.(value, ownKey))),
     );
-    const freshMs = freshMsOf(options, value, ownKey, this.#caching.ops.loadedTtlMs);
+    const freshMs =
+      freshMsOf(options, value, ownKey, this.#caching.ops.loadedTtlMs) ?? UNLIMITED_TTL_MS;
     const graceMs = freshMs ? graceMsOf(options) : 0;
     const lifetime = run.lifetime(
       { ttlMs: freshMs && freshMs + graceMs, graceMs },

@@ -13,7 +13,7 @@ export interface CachedOptions<Args extends unknown[], Value>
   extends Omit<LoadOptions, 'tagsOf'>,
     LoadedTtl<Value> {
   /**
-   * How long a result is fresh, in ms, or null for no expiry. Default: one hour, or the cluster's
+   * How long a result is fresh, in ms, or null for a year. Default: one hour, or the cluster's
    * `cache.default_ttl_ms` if that is shorter. It never outlives a result that it was built from.
    */
   readonly ttlMs?: number | null | undefined;

@@ -32,7 +32,30 @@ it.each([
 it.each([undefined, ''])('with %j for both, a function needs its own version', async (none) => {
   await open(none, none);
   expect(() => cashe.cached('user', () => 1, { version: none })).toThrow(
-    /^INVALID_ARGUMENT.*"user".*CASHE_APP_VERSION=\$\(git rev-parse HEAD\).*appVersion:/,
+    /^INVALID_ARGUMENT.*"user".*CASHE_APP_VERSION.*appVersion.*Dockerfile/,
   );
   expect(cashe.cached('user', () => 1, { version: 0 }).tagOf()).toBe('user:(-)');
+});
+
+// biome-ignore-start lint/suspicious/noTemplateCurlyInString: these are the placeholders.
+it.each([
+  ...['$(git rev-parse HEAD)', '`git describe`', 'git rev-parse HEAD', '$GIT_SHA', 'v1-${SHA}'],
+  ...['{{ .Values.tag }}', '%COMMIT%', '#{Build}', '<commit>', '{version}', '__BUILD__'],
+  ...['COMMIT', 'GIT_COMMIT', 'CI_COMMIT_SHA', 'latest', 'unknown', 'HEAD', '""', ' '],
+  ...['undefined', 'shop@undefined', 'null', '[object Promise]'],
+])('rejects the placeholder %j', async (version) => {
+  await open(undefined, version);
+  const rejection = /^INVALID_ARGUMENT.*"user" has the version.*placeholder/;
+  expect(() => cashe.cached('user', () => 1)).toThrow(rejection);
+  expect(() => cashe.cached('user', () => 1, { version })).toThrow(rejection);
+  expect(cashe.cached('user', () => 1, { version: 1 }).tagOf()).toBe('user:(-)');
+});
+// biome-ignore-end lint/suspicious/noTemplateCurlyInString: see above.
+
+it.each([
+  ...['3f9c2ab', '1', 'v1.2.3-4-g3f9c2ab-dirty', 'shop@1.2.3+build.5', 'sha-3f9c2ab', 'version_7'],
+  ...['sha256:3f9c', '2027-01-09T18:00:00Z', 'latest-3f9c2ab', 'fix/nullable-3f9c2ab', 'test'],
+])('accepts the version %j', async (version) => {
+  await open(undefined, version);
+  expect(versionOf(cashe, undefined, 'a cache')).toBe(`application ${version}`);
 });
