@@ -13,7 +13,7 @@ import { Project } from './support/projects.js';
 
 const project = new Project();
 const cashe = new TestCluster().connect();
-const cache = expressCache(cashe, { name: 'site', paths: ['/:client'] });
+const cache = expressCache(cashe, { name: 'site', paths: ['/*'] });
 const server = createServer((request, response) =>
   cache(request, response, () => {
     cashe.dependOn('pages');

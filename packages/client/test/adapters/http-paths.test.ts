@@ -1,8 +1,9 @@
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { isPathList, pathMatcherOf } from '../../src/adapters/http/paths.js';
+import { isPathList, Paths } from '../../src/adapters/http/paths.js';
 
-const covers = pathMatcherOf(['/', '/a.b', '/items/:id', '/docs/*', '/café/']);
+const named = new Paths(['/', '/a.b', '/items/:id', '/docs/*', '/café/']);
+const covers = named.covers.bind(named);
 
 /** The same routes, for a path that a router has already cleaned up. */
 function isNamed(path: string): boolean {
@@ -55,6 +56,21 @@ describe('the paths of the HTTP cache', () => {
     ['http://shop.test/items/7', '/items/7', false],
   ])('cover %s, which the router has as %s: %s', (sent, routed, expected) => {
     expect(covers(sent, routed)).toBe(expected);
+  });
+
+  it.each([
+    ['/items/7?a=b', [{ id: '7' }], true],
+    ['/items/7', [{}, { id: 7 }], true],
+    ['/items/caf%C3%A9+', [{ id: 'café+' }], true],
+    ['/docs/me', [], true],
+    ['/a.b', [{ id: 'a.b' }], true],
+    ['/items/me', [{}], false],
+    ['/items/me', [{ name: 'me' }], false],
+    ['/items/me', [{ id: 'items' }], false],
+    ['/items/me', [{ id: ['me'] }], false],
+    ['/items/undefined', [undefined, {}], false],
+  ])('name the route of %s with the parameters %j: %s', (path, parameters, expected) => {
+    expect(named.namesRoute(path, path, parameters)).toBe(expected);
   });
 
   it.each([

@@ -88,7 +88,7 @@ const logicOf = (cashe) => ({
 
 let caches = 0;
 async function open(start, { cashe, options: given }) {
-  const options = { ...given, name: `inputs-${caches++}`, paths: ['/:id'] };
+  const options = { ...given, name: `inputs-${caches++}`, paths: ['/*'] };
   const server = createServer(await start({ cashe, options }, logicOf(cashe)));
   server.keepAliveTimeout = 0;
   await once(server.listen(0, '127.0.0.1'), 'listening');

@@ -89,7 +89,7 @@ async function start(cashe) {
   const ignoreHeaders = ['authorization', 'x-visit', 'accept-language'];
   const options = {
     name: framework,
-    paths: ['/:route'],
+    paths: ['/*'],
     audience,
     ignoreHeaders,
     maxBodyBytes: 10_000,

@@ -94,7 +94,7 @@ export async function withResponseCache(
 ): Promise<Instance> {
   const cashe = await connect({ endpoints: [endpoint], timeoutMs: TIMEOUT_MS, appVersion: '1' });
   const blog = applications[app].open(await trackPool(cashe, pool));
-  const middleware = expressCache(cashe, { name: 'blog', paths: ['/:page/:id'], ttlMs: TTL_MS });
+  const middleware = expressCache(cashe, { name: 'blog', paths: ['/*'], ttlMs: TTL_MS });
   return { ...instanceOf(blog, pool, () => cashe.close()), middleware };
 }
 

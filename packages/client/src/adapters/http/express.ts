@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../calls/type-helpers.js';
 import type { ClientSource } from '../options.js';
 import { markRequests, outsideHandler } from './contexts.js';
-import { onExpressError } from './express-errors.js';
+import { followLayers, routeParametersOf } from './express-layers.js';
 import {
   type Flow,
   flowOf,
@@ -44,7 +44,7 @@ export function serveExpress<Req extends IncomingMessage>(
   // Express gives the root of a mounted router the path '/', whether or not the URL has it.
   const isMountRoot = baseUrl + url.slice(1) === originalUrl;
   const routed = isMountRoot ? originalUrl : baseUrl + url;
-  if (!cache.covers(originalUrl, routed)) return void flow.next();
+  if (!cache.paths.covers(originalUrl, routed)) return void flow.next();
   const served = cache.serve<void>(request, {
     target: targetOf(request, originalUrl, routed),
     unrouted: () => Object.assign(Object.create(request), { baseUrl, params, url }),
@@ -57,7 +57,10 @@ export function serveExpress<Req extends IncomingMessage>(
       flow.next();
     },
     render(recording) {
-      record(request, response, recording, flow);
+      followLayers(request, params, () => recording.reject('error'));
+      const isNamed = (): boolean =>
+        cache.paths.namesRoute(originalUrl, routed, routeParametersOf(request));
+      record(request, response, recording, flow, isNamed);
       flow.render(recording);
     },
     replay: (reply) => flow.replay(() => replay(request, response, reply), reply),
@@ -80,11 +83,11 @@ function record(
   response: ServerResponse,
   recording: Recording,
   flow: Flow,
+  isRouteNamed: () => boolean,
 ): void {
   let hasEnded = false;
   let awaitsInnerHooks = false;
   let early: HeaderValues | undefined;
-  onExpressError(request, () => recording.reject('error'));
   watchHead(response, recording, (_status, headers) => {
     if (awaitsInnerHooks) recording.add(headers);
     if (hasEnded) return false;
@@ -104,6 +107,7 @@ function record(
     hasEnded = true;
     const obstacle = flow.obstacle();
     if (obstacle !== undefined) recording.reject(obstacle);
+    if (!isRouteNamed()) recording.reject('route');
     // A hit would skip the guards of NestJS.
     if (!flow.followsGuards && request.route?.stack?.some(({ handle }) => isNestHandler(handle)))
       recording.reject('use-nestCache');

@@ -15,6 +15,7 @@ import type { Reply } from './stored-response.js';
 interface FastifyRequest {
   readonly raw: IncomingMessage;
   readonly originalUrl: string;
+  readonly params?: unknown;
 }
 
 interface FastifyReply {
@@ -94,9 +95,12 @@ export function attachToFastify<Req extends object>(
   const senders = new WeakMap<FastifyReply, (payload: unknown) => unknown>();
 
   function serve(request: Req & FastifyRequest, reply: FastifyReply, flow: Flow): void {
-    if (!cache.covers(request.originalUrl, request.raw.url!)) return void flow.next();
+    const paths = [request.originalUrl, request.raw.url!] as const;
+    if (!cache.paths.covers(...paths)) return void flow.next();
+    const isNamed = cache.paths.namesRoute(...paths, [request.params]);
+    const serializer = hasSerializer(reply) ? 'serializer' : undefined;
     const served = cache.serve<void>(request, {
-      target: targetOf(request.raw, request.originalUrl, request.raw.url!),
+      target: targetOf(request.raw, ...paths),
       message: request.raw,
       holders: () => ({
         ...{ request, message: request.raw, response: reply, outgoing: reply.raw },
@@ -104,7 +108,7 @@ export function attachToFastify<Req extends object>(
       }),
       preset: () => reply.getHeaders(),
       presetStatus: () => reply.statusCode,
-      obstacle: hasSerializer(reply) ? 'serializer' : undefined,
+      obstacle: isNamed ? serializer : 'route',
       pass(status) {
         reply.header('cache-status', status);
         flow.next();

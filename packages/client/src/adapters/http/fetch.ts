@@ -48,12 +48,18 @@ export function fetchCache<Req extends Request, Rest extends unknown[]>(
   const cached = async (request: Req, ...rest: Rest): Promise<Response> => {
     const { incoming, outgoing }: NodeBindings = Object(rest[0]);
     const routed = pathOf(request);
-    if (!cache.covers(incoming?.url ?? routed, routed)) return handler(request, ...rest);
+    const paths = [incoming?.url ?? routed, routed] as const;
+    if (!cache.paths.covers(...paths)) return handler(request, ...rest);
+    // Next.js passes the route's parameters as an argument, and Bun on the request.
+    const isNamed =
+      cache.paths.namesRoute(...paths, [Reflect.get(request, 'params')]) ||
+      cache.paths.namesRoute(...paths, [await Object(rest[0]).params]);
     const call = { cache, atMs: performance.now() };
     // With `headers()` and `cookies()`, Next.js bypasses the request and the response.
     const next = findNextContext?.();
     return cache.serve<Response>(request, {
       target: fetchTargetOf(request),
+      obstacle: isNamed ? undefined : 'route',
       message: incoming,
       fetchRequests: next ? [request, next] : [request],
       holders: () => ({ request, message: incoming, outgoing, arguments: argumentsOf(rest) }),

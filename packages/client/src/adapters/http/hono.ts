@@ -24,7 +24,7 @@ const VALIDATION_TARGETS = ['header', 'cookie', 'query', 'param', 'json', 'form'
 
 /** The part of Hono's context that the cache uses. */
 export interface HonoContext {
-  readonly req: { readonly raw: Request; valid(target: never): unknown };
+  readonly req: { readonly raw: Request; param(): unknown; valid(target: never): unknown };
   readonly env: unknown;
   readonly var: object;
   readonly error: unknown;
@@ -47,7 +47,7 @@ export function honoCache<Context extends HonoContext = Untyped>(
     // A mount strips its prefix from the URL, but not from Node.js's request.
     const routed = pathOf(request);
     const sent = incoming?.url ?? routed;
-    if (!cache.covers(sent, routed)) return next();
+    if (!cache.paths.covers(sent, routed)) return next();
     const call = { cache, atMs: performance.now() };
     const withOutgoing = ({ headers }: Response): HeaderValues => ({
       ...outgoing?.getHeaders(),
@@ -79,7 +79,10 @@ export function honoCache<Context extends HonoContext = Untyped>(
         watchAbort(request, recording);
         watchVariables(context, recording.inputs);
         if (outgoing) watchHead(outgoing, recording);
+        const routeParameters = followRoute(context.req);
         await next();
+        const parameters = recording.inputs.during(false, routeParameters);
+        if (!cache.paths.namesRoute(sent, routed, [parameters])) recording.reject('route');
         if (context.error !== undefined) recording.reject('error');
         if (!context.finalized) return recording.reject('error');
         const made = context.res!;
@@ -113,6 +116,30 @@ function propertiesOfHono(context: HonoContext): ReadonlySet<string> {
     ...[...methods, 'res', 'var', 'get'].map((name) => `context.${name}`),
     ...keysOf(blank.req).map((name) => `request.${name}`),
   ]);
+}
+
+/**
+ * Returns a function that gives the parameters of the last handler that has run. Hono's `param`
+ * reads those of `routeIndex`, which Hono 5 sets back when that handler returns.
+ */
+function followRoute(request: HonoContext['req']): () => unknown {
+  let index: number = Reflect.get(request, 'routeIndex');
+  let last = index;
+  Object.defineProperty(request, 'routeIndex', {
+    configurable: true,
+    get: (): number => index,
+    set(next: number): void {
+      index = next;
+      last = Math.max(last, next);
+    },
+  });
+  return () => {
+    const current = index;
+    index = last;
+    const parameters = request.param();
+    index = current;
+    return parameters;
+  };
 }
 
 /** Hono would otherwise copy the headers of the old response into the new one. */

@@ -41,9 +41,10 @@ export function koaCache<Context extends KoaContext = Untyped>(
   markRequests();
   const middleware = (context: KoaContext, next: () => Promise<unknown>): Promise<unknown> => {
     const { originalUrl, req, res } = context;
-    if (!cache.covers(originalUrl, req.url!)) return next();
+    const paths = [originalUrl, req.url!] as const;
+    if (!cache.paths.covers(...paths)) return next();
     return cache.serve<unknown>(context as Context, {
-      target: targetOf(req, originalUrl, req.url!),
+      target: targetOf(req, ...paths),
       message: req,
       holders: () => ({
         ...{ context, state: context.state, request: context.request, message: req },
@@ -67,6 +68,8 @@ export function koaCache<Context extends KoaContext = Untyped>(
         };
         const result = await next();
         isRunning = false;
+        const parameters = recording.inputs.during(false, () => routeParametersOf(context));
+        if (!cache.paths.namesRoute(...paths, [parameters])) recording.reject('route');
         record(context, recording, options.rawJson === true);
         return result;
       },
@@ -79,6 +82,14 @@ export function koaCache<Context extends KoaContext = Untyped>(
     });
   };
   return Object.assign(middleware, cache.methods);
+}
+
+/** In `params`, @koa/router also keeps the parameters of middleware that ran before the route. */
+function routeParametersOf(context: object): unknown {
+  const { _matchedRoute: route, params }: Untyped = context;
+  if (route === undefined) return params;
+  const names = String(route).match(/(?<=:)\w+/g) ?? [];
+  return Object.fromEntries(names.map((name) => [name, params?.[name]]));
 }
 
 function record(context: KoaContext, recording: Recording, isRaw: boolean): void {

@@ -21,8 +21,8 @@ export interface HttpCacheOptions<Req>
    */
   readonly name: string;
   /**
-   * The paths whose responses are the same for every visitor, or for every visitor of an audience.
-   * `:id` stands for one segment, and a final `*` for the rest. Other paths pass through.
+   * The routes whose responses are the same for every visitor, or for every visitor of an audience.
+   * `:id` stands for the route's parameter `id`, and a final `*` for all routes below a path.
    */
   readonly paths?: readonly string[] | undefined;
   /**

@@ -1,4 +1,5 @@
 /** Matches requests against the option `paths`. Routers differ, so spelling counts. */
+import { unescape as decoded } from 'node:querystring';
 
 /** A path with one of these may reach another route, once a router has decoded or normalized it. */
 const AMBIGUOUS = /\/\/|\/\.\.?(\/|$)|[^!-~]|[\\;#]|%([01]|2[35ef]|3[bf]|5c|7f|(?![\da-f]{2}))/i;
@@ -12,24 +13,62 @@ export function isPathList(value: unknown): boolean {
 }
 
 /**
- * The matcher takes the path that the visitor sent and the router's current path. Both must match a
- * pattern, unless the router's path only lacks a mount prefix. Both may have a query.
+ * The methods take the path that the visitor sent and the router's current path. Both may have a
+ * query.
  */
-export function pathMatcherOf(
-  patterns: readonly string[],
-): (sent: string, routed: string) => boolean {
-  const sources = patterns.map((pattern) =>
-    encoded(pattern)
-      .replace(/[.$^|]/g, '\\$&')
-      .replace(/:\w+/g, '[^/]+')
-      .replace('*', '.+'),
-  );
-  const named = new RegExp(`^(?:${sources.join('|')})$`);
-  const isNamed = (path: string): boolean => named.test(path) && !AMBIGUOUS.test(path);
-  return (...targets) => {
-    const [sent = '', routed = ''] = targets.map((target) => target.split('?', 1)[0]);
-    return isNamed(sent) && ((routed.startsWith('/') && sent.endsWith(routed)) || isNamed(routed));
-  };
+export class Paths {
+  readonly #any: RegExp;
+  readonly #patterns: readonly { readonly path: RegExp; readonly names: readonly string[] }[];
+
+  constructor(patterns: readonly string[]) {
+    this.#any = new RegExp(`^(?:${patterns.map((one) => sourceOf(one, '[^/]+')).join('|')})$`);
+    this.#patterns = patterns.map((pattern) => ({
+      path: new RegExp(`^${sourceOf(pattern, '([^/]+)')}$`),
+      names: pattern.match(/(?<=:)\w+/g) ?? [],
+    }));
+  }
+
+  /** Both paths must match a pattern, unless the router's path only lacks a mount prefix. */
+  covers(sent: string, routed: string): boolean {
+    const isNamed = (path: string): boolean => this.#any.test(path) && !AMBIGUOUS.test(path);
+    return isNamed(withoutQuery(sent)) && isNamed(wholePathOf(sent, routed));
+  }
+
+  /**
+   * Whether a pattern names the route that has these `parameters`: each `:name` must be one of
+   * them, with its segment as the value. So `/users/:id` does not name the route `/users/me`.
+   */
+  namesRoute(sent: string, routed: string, parameters: readonly unknown[]): boolean {
+    const whole = wholePathOf(sent, routed);
+    return this.#patterns.some(({ names, path }) => {
+      const segments = path.exec(whole)?.slice(1);
+      return segments?.every((segment, at) =>
+        parameters.some((params) => isSpelled(Object(params)[names[at]!], segment)),
+      );
+    });
+  }
+}
+
+function sourceOf(pattern: string, segment: string): string {
+  return encoded(pattern)
+    .replace(/[.$^|]/g, '\\$&')
+    .replace(/:\w+/g, segment)
+    .replace('*', '.+');
+}
+
+function withoutQuery(target: string): string {
+  return target.split('?', 1)[0]!;
+}
+
+/** The path that selects the route, with the prefix that a mount has removed. */
+function wholePathOf(sentTarget: string, routedTarget: string): string {
+  const [sent, routed] = [withoutQuery(sentTarget), withoutQuery(routedTarget)];
+  return routed.startsWith('/') && sent.endsWith(routed) ? sent : routed;
+}
+
+/** Routers decode a parameter, and a schema may turn it into a number. */
+function isSpelled(value: unknown, segment: string): boolean {
+  return /^(string|number|bigint|boolean)$/.test(typeof value) && `${value}` === decoded(segment);
 }
 
 /** Spells a pattern as browsers send it. */

@@ -30,7 +30,7 @@ import {
   type HttpCache,
   type HttpCacheOptions,
 } from './options.js';
-import { pathMatcherOf } from './paths.js';
+import { Paths } from './paths.js';
 import { PrivateUrls } from './private-urls.js';
 import { Recording } from './recording.js';
 import { detailOf, type HeaderValues, isUnmodified, requestObstacle, textOf } from './rules.js';
@@ -44,7 +44,7 @@ import {
 } from './stored-response.js';
 
 /** Part of every key. Raise it if stored responses might not satisfy a changed rule. */
-const RULES_VERSION = 4;
+const RULES_VERSION = 5;
 const TTL_MS_DEFAULT = 60_000;
 const LOAD_TIMEOUT_MS_DEFAULT = 5_000;
 const BODY_BYTES_DEFAULT = 1_048_576;
@@ -100,8 +100,8 @@ interface Connected {
 
 export class ResponseCache<Req extends object> {
   readonly methods: HttpCache;
-  /** Whether `paths` names a request. Adapters leave any other request untouched. */
-  readonly covers: (sent: string, routed: string) => boolean;
+  /** Adapters leave a request untouched unless it is covered, and store only named routes. */
+  readonly paths: Pick<Paths, 'covers' | 'namesRoute'>;
   readonly #options: HttpCacheOptions<Req>;
   readonly #handler: object | undefined;
   readonly #credentials: Credentials;
@@ -119,7 +119,7 @@ export class ResponseCache<Req extends object> {
     this.#options = checkedHttpOptions(options, adapter);
     this.#handler = adapter.handler;
     const { ignoreCookies, ignoreHeaders, paths } = this.#options;
-    this.covers = paths ? pathMatcherOf(paths) : () => true;
+    this.paths = paths ? new Paths(paths) : { covers: () => true, namesRoute: () => true };
     this.#credentials = new Credentials(ignoreCookies, ignoreHeaders);
     if (!('then' in source)) this.#connect(source as Cashe);
     const connect = (cashe: Cashe): Connected => this.#connected ?? this.#connect(cashe);

@@ -1,0 +1,71 @@
+/**
+ * Follows a request through the layers of Express's routers. Express has no hook that tells earlier
+ * middleware of an error or of the matched route, so this wraps the methods that call the layers.
+ */
+import type { IncomingMessage } from 'node:http';
+import type { Untyped } from '../../calls/type-helpers.js';
+
+type Request = IncomingMessage & { app?: Untyped; next?: unknown };
+
+/** A mount, route or handler that has the request now. */
+interface OpenLayer {
+  /** Identifies the router or route that has called the layer. */
+  readonly next: unknown;
+  readonly params: unknown;
+}
+
+/** The methods of a layer, in Express 5 and in Express 4. */
+const ERROR_METHODS = ['handleError', 'handle_error'];
+const REQUEST_METHODS = ['handleRequest', 'handle_request'];
+
+const listeners = new WeakMap<object, () => void>();
+/** Outermost first. All requests are followed, because the cache may be inside a mount. */
+const openLayers = new WeakMap<object, OpenLayer[]>();
+const wrapped = new WeakSet<object>();
+
+/** Calls `onError` if Express passes an error on, to handlers that may respond with 200. */
+export function followLayers(request: Request, params: unknown, onError: () => void): void {
+  listeners.set(request, onError);
+  if (!openLayers.has(request)) enter(request, { next: request.next, params });
+  // In Express 4, reading `router` throws.
+  const layer: unknown = (request.app?._router ?? request.app?.router)?.stack?.[0];
+  const prototype = layer && Object.getPrototypeOf(layer);
+  if (!prototype || wrapped.has(prototype)) return;
+  wrapped.add(prototype);
+  precede(prototype, ERROR_METHODS, (_error, failed) => listeners.get(failed)?.());
+  precede(prototype, REQUEST_METHODS, (entering, _response, next) =>
+    enter(entering, { next, params: assignedParamsOf(entering) }),
+  );
+}
+
+/** The parameters of the current route and of the mounts around it, which `params` lacks. */
+export function routeParametersOf(request: Request): unknown[] {
+  const known = (openLayers.get(request) ?? []).map(({ params }) => params);
+  const current = assignedParamsOf(request);
+  // Other parameters come from a router whose layers are not followed.
+  return current === undefined || known.includes(current) ? known : [current];
+}
+
+/** A router calls one layer at a time, so its earlier layer has ended, with all inside it. */
+function enter(request: object, layer: OpenLayer): void {
+  const layers = openLayers.get(request) ?? [];
+  const ended = layers.findIndex(({ next }) => next === layer.next);
+  if (ended >= 0) layers.length = ended;
+  layers.push(layer);
+  openLayers.set(request, layers);
+}
+
+/** Skips the getter that watches the handler's reads, and stays until a router assigns `params`. */
+function assignedParamsOf(request: object): unknown {
+  return Object.getOwnPropertyDescriptor(request, 'params')?.value;
+}
+
+function precede(prototype: Untyped, names: string[], run: (...args: Untyped[]) => void): void {
+  for (const name of names.filter((one) => one in prototype)) {
+    const original = prototype[name];
+    prototype[name] = function (...args: unknown[]): unknown {
+      run(...args);
+      return original.apply(this, args);
+    };
+  }
+}
