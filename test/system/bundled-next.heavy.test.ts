@@ -5,8 +5,8 @@ import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { freePorts, waitUntil } from '@cashe/bench';
 import { beforeAll, expect, it } from '@jest/globals';
+import { lockNewestLibraries } from '../../tools/bench/test/support/newest-libraries.js';
 import { EXPECTED, projectWithServices } from './bundled/services.js';
-import { lockNewestLibraries } from './support/newest-libraries.js';
 import { repository } from './support/projects.js';
 
 const BUILD_MS = 900_000;

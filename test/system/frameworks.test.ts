@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
-import { lockNewestLibraries } from './support/newest-libraries.js';
+import { lockNewestLibraries } from '../../tools/bench/test/support/newest-libraries.js';
 import { Project, repository } from './support/projects.js';
 
 const HOUR_MS = 3_600_000;

@@ -5,9 +5,9 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { expectNoHiddenFailure } from '../../packages/integrations/keyv/test/support/failure-model.js';
+import { expectNoHiddenFailure } from '../../packages/integrations/keyv/test/support/failures.js';
 import { expectLikeMap } from '../../packages/integrations/keyv/test/support/map-model.js';
-import { lockNewestLibraries } from './support/newest-libraries.js';
+import { lockNewestLibraries } from '../../tools/bench/test/support/newest-libraries.js';
 import { Project, repository } from './support/projects.js';
 
 const project = new Project();

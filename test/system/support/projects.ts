@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { lockNewestLibraries } from './newest-libraries.js';
+import { lockNewestLibraries } from '../../../tools/bench/test/support/newest-libraries.js';
 
 export const repository = join(__dirname, '../../..');
 

@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Keyv } from 'keyv';
 import { stopRealTime } from '../../testing/test/support/real-time.js';
 import { createKeyv, KeyvCashe } from '../src/index.js';
-import { expectNoHiddenFailure } from './support/failure-model.js';
+import { expectNoHiddenFailure } from './support/failures.js';
 
 stopRealTime();
 

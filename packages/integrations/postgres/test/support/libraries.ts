@@ -3,7 +3,7 @@ import { execFile } from 'node:child_process';
 import { cpSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { lockNewestLibraries } from '../../../../../test/system/support/newest-libraries.js';
+import { lockNewestLibraries } from '../../../../../tools/bench/test/support/newest-libraries.js';
 
 /** Installs a copy of a folder of `test/system`, and returns its path. */
 export async function installLibraries(folder: string): Promise<string> {
