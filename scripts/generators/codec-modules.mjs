@@ -5,11 +5,15 @@
 // the module `isStrict`: then they reject those, and also a singular field that occurs twice.
 // The members of a oneof are separate optional fields.
 //
+// If a module `hasRequests`, any protobuf library may have written its messages. Its readers merge
+// the occurrences of a message field, as protobuf demands, and name a number that is too large.
+//
 // `messages` adapts a message to the type that the program uses:
 //
 //   proto            its name in proto/, if that differs
 //   kind             the value of an added `kind` property
 //   inherits         numbers that `readM` copies from its second argument
+//   isRequest        treat this message as in a module that `hasRequests`
 //   only             the fields to read and write, if not all
 //   fields           for some fields:
 //     name             the name of the property
@@ -148,7 +152,8 @@ const opValues = {
   ],
   messages: {
     ClearRange: { fields: { keyLayout: omittedIfZero } },
-    WatchRequest: { fields: { keysOnly: omittedIfZero } },
+    WatchRequest: { isRequest: true, fields: { keysOnly: omittedIfZero } },
+    WatchPosition: { isRequest: true },
     ClearPage: { proto: 'ClearResponse' },
     Step: { fields: { renewTtl: absentIfZero } },
     StepArguments: { proto: 'Step', fields: { renewTtl: absentIfZero } },
@@ -247,19 +252,42 @@ const subscriptions = {
 };
 
 const unaryRequests = {
+  hasRequests: true,
   imports: [
-    "import { createReader, type WireReader } from '@cashe/codec';",
+    "import { CodecError, createReader, TRANSACTION_CONDITIONS_MAX, TRANSACTION_OPS_MAX, type WireReader } from '@cashe/codec';",
     "import { knownConsistency } from '../consistency.js';",
   ],
   exports: [
     ...each('decode', 'GetRequest SetRequest DeleteRequest ScanRequest ClearRequest'),
     ...each('decode', 'GetManyRequest SetManyRequest DeleteManyRequest InvalidateTagRequest'),
+    ...each('decode', 'HasRequest TouchRequest IncrementRequest CountRequest TransactionRequest'),
     ...each('decode', 'AcquireRequest RenewRequest GetHolderRequest'),
+    ...each('read', 'SetRequest DeleteRequest TouchRequest IncrementRequest OpKey'),
   ],
   messages: {
     GetRequest: { fields: { consistency } },
     GetManyRequest: { fields: { consistency } },
+    HasRequest: { fields: { consistency } },
+    OpKey: { only: ['key'] },
+    TransactionRequest: {
+      fields: {
+        conditions: { max: 'TRANSACTION_CONDITIONS_MAX' },
+        ops: { ...view, max: 'TRANSACTION_OPS_MAX' },
+        elseOps: { ...view, max: 'TRANSACTION_OPS_MAX' },
+      },
+    },
   },
+};
+
+/** The requests that ts-proto would misread: those with a message field or a 64-bit number. */
+const clusterRequests = {
+  hasRequests: true,
+  imports: ["import { createReader, type WireReader } from '@cashe/codec';"],
+  exports: each(
+    'decode',
+    'AddMemberRequest ChangeSettingsRequest ConfigureNodeRequest SetAccessRequest',
+  ),
+  messages: {},
 };
 
 const groupMessage = (kind, fields = {}) => ({ kind, inherits: ['from', 'to', 'term'], fields });
@@ -313,5 +341,6 @@ export const codecModules = {
   'client/src/transport/gen/topology.ts': topology,
   'client/src/streams/subscribe/gen/messages.ts': subscriptions,
   'core/engine/src/handlers/gen/requests.ts': unaryRequests,
+  'server/src/frontends/grpc/gen/cluster-requests.ts': clusterRequests,
   'server/src/rpc/gen/peer-messages.ts': peerMessages,
 };

@@ -79,7 +79,8 @@ class CodecModule {
       .map((field) => ({ ...field, ...overrides[field.name] }));
     const unsupported = fields.find((field) => !kinds[field.kind]);
     if (unsupported) throw new Error(`${proto}.${unsupported.name} is not supported`);
-    return { name, kind, inherits, fields };
+    const { isRequest = this.#options.hasRequests } = options;
+    return { name, kind, inherits, fields, isRequest };
   }
 
   /** With the suffix `Input`, the type that writers accept. */
@@ -101,9 +102,9 @@ class CodecModule {
 
   /** `read…` reads a nested message, whose tag has been read. `decode…` reads a whole buffer. */
   #reader(message, verb) {
-    const { name, inherits, fields } = message;
+    const { name, inherits, fields, isRequest } = message;
     const { isStrict } = this.#options;
-    const cases = fields.flatMap((field) => this.#readCases(name, field));
+    const cases = fields.flatMap((field) => this.#readCases(message, field));
     const unknown = isStrict
       ? `throw new CodecError(\`${name}: tag \${tag} is unknown\`);`
       : 'reader.skip(tag);';
@@ -111,12 +112,14 @@ class CodecModule {
       ...block('switch (tag)', [...cases, 'default:', `  ${unknown}`]),
     ]);
     const isNested = verb === 'read';
-    const parameter = isNested ? 'reader: WireReader' : 'bytes: Uint8Array';
+    const merges = isNested && isRequest;
+    const earlier = merges ? `, earlier?: ${name}` : '';
+    const parameter = isNested ? `reader: WireReader${earlier}` : 'bytes: Uint8Array';
     const parent =
       inherits.length > 0 ? `, parent: Pick<${name}, '${inherits.join("' | '")}'>` : '';
     return block(`function ${verb}${name}(${parameter}${parent}): ${this.#use(name)}`, [
       isNested ? 'const outer = reader.enter();' : 'const reader = createReader(bytes);',
-      ...fields.map((field) => this.#variable(field)),
+      ...fields.map((field) => this.#variable(field, merges)),
       ...(isStrict ? ['let seen = 0;'] : []),
       ...loop,
       ...(isNested ? ['reader.leave(outer);'] : []),
@@ -141,17 +144,23 @@ class CodecModule {
     ];
   }
 
-  #variable(field) {
+  #variable(field, merges) {
     const { kind, isRepeated, isOptional, decode } = field;
     const variable = variableOf(field);
+    if (merges && (decode || field.oneof)) throw new Error(`${field.protoName} cannot be merged`);
+    const earlier = `earlier?.${field.name}`;
+    const initial = (zero) => (merges ? `${earlier} ?? ${zero}` : zero);
     if (isRepeated && decode) return `const ${variable}: ReturnType<typeof ${decode}>[] = [];`;
     const type = kinds[kind].type ?? this.#use(field.type);
-    if (isRepeated) return `const ${variable}: ${type}[] = [];`;
-    if (isOptional || kind === 'message') return `let ${variable}: ${type} | undefined;`;
-    return `let ${variable}: ${type} = ${kind === 'bytes' ? this.#use('noBytes') : kinds[kind].zero};`;
+    if (isRepeated) return `const ${variable}: ${type}[] = ${initial('[]')};`;
+    if (isOptional || kind === 'message') {
+      return `let ${variable}: ${type} | undefined${merges ? ` = ${earlier}` : ''};`;
+    }
+    const zero = kind === 'bytes' ? this.#use('noBytes') : kinds[kind].zero;
+    return `let ${variable}: ${type} = ${initial(zero)};`;
   }
 
-  #readCases(messageName, field) {
+  #readCases({ name: messageName, isRequest }, field) {
     const { kind, max, number } = field;
     const variable = variableOf(field);
     const onTag = (wireType, lines) => [
@@ -159,7 +168,11 @@ class CodecModule {
       ...indented([...lines, 'break;']),
     ];
     const { wireType, read } = kinds[kind];
-    const value = read ? `reader.${read}()` : `${this.#use(`read${field.type}`)}(reader)`;
+    const named = isRequest && read?.startsWith('uint') ? `'${field.protoName}'` : '';
+    const earlier = isRequest && !field.isRepeated ? `, ${variable}` : '';
+    const value = read
+      ? `reader.${read}(${named})`
+      : `${this.#use(`read${field.type}`)}(reader${earlier})`;
     if (!field.isRepeated) {
       const once = this.#options.isStrict ? ['seen = seenOnce(seen, tag);'] : [];
       return onTag(wireType, [...once, `${variable} = ${value};`]);

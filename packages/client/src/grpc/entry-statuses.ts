@@ -1,7 +1,7 @@
 /** Fails a call whose response says that some of its entries were rejected. */
 import { Code, type Outcome } from '@cashe/codec';
 import { CallError, hostFailure } from '@cashe/engine/handlers';
-import { CasheGrpcError } from '../calls/rpc/error.js';
+import { CasheGrpcError, type GrpcErrorReason } from '../calls/rpc/error.js';
 import { grpcErrorOf } from './local-call.js';
 import type { Message, Method } from './schema.js';
 
@@ -9,6 +9,7 @@ interface EntryStatus {
   readonly code: Code;
   readonly outcome: Outcome;
   readonly message: string;
+  readonly reason?: GrpcErrorReason;
 }
 
 /**
@@ -53,6 +54,7 @@ function requireEntries(response: Message, name: string): Message {
   throw new CasheGrpcError(code, message, { outcome, errors }, reason);
 }
 
-function errorOf({ code, outcome, message }: EntryStatus): CasheGrpcError {
-  return grpcErrorOf(new CallError(hostFailure(code, outcome, message))) as CasheGrpcError;
+function errorOf({ code, outcome, message, reason }: EntryStatus): CasheGrpcError {
+  const failure = { ...hostFailure(code, outcome, message), details: { reason } };
+  return grpcErrorOf(new CallError(failure)) as CasheGrpcError;
 }

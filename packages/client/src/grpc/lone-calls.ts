@@ -5,7 +5,8 @@
 
 import { type Op, opFor } from '@cashe/codec';
 import { CasheError } from '@cashe/engine/api';
-import { CasheGrpcError } from '../calls/rpc/error.js';
+import type { LimitReason } from '@cashe/engine/handlers';
+import { CasheGrpcError, type GrpcErrorReason, RpcError } from '../calls/rpc/error.js';
 import { headersOf } from '../calls/rpc/metadata.js';
 import type { GrpcCallOptions, RpcOptions } from '../calls/rpc/types.js';
 import { infoOf } from '../commands/command-info.js';
@@ -95,28 +96,17 @@ function writesIn(work: Work): readonly Op[] {
   return writesOf({ ...work.unit, commands: writes }, isGlobal);
 }
 
-// A node holds an unbatched call in memory as a whole, and keeps a write's result for its
-// idempotency key. So such a call has limits that a batched call lacks, and their errors say so.
-
-/** An entry's status has no `reason` field, so these patterns match the nodes' error messages. */
-const OWN_LIMITS: readonly RegExp[] = [
-  /^the values exceed/,
-  /^previous values could exceed/,
-  /^no memory is left for idempotency keys/,
-  /^a result above .* for an idempotency key/,
-];
-
 /**
- * The queue limit counts only for entries: for a whole call, the client's own queue causes the same
- * message.
+ * A node holds an unbatched call in memory as a whole, and keeps a write's result for its
+ * idempotency key. So such a call has limits that a batched call lacks.
  */
-const ENTRY_LIMITS: readonly RegExp[] = [...OWN_LIMITS, /^more than .* bytes are queued/];
-
-/**
- * The message size limit counts only for several ops: a single op of that size would be too large
- * in a batch too.
- */
-const MANY_OP_LIMITS: readonly RegExp[] = [...OWN_LIMITS, /^the message exceeds/];
+const OWN_LIMITS: ReadonlySet<GrpcErrorReason | undefined> = new Set<LimitReason>([
+  'REQUEST_TOO_LARGE',
+  'RESPONSE_TOO_LARGE',
+  'QUEUE_FULL',
+  'IDEMPOTENCY_MEMORY_FULL',
+  'IDEMPOTENCY_RESULT_TOO_LARGE',
+]);
 
 const ADVICE =
   '. A batched call has no such limit: pass metadata to connect, and leave out endpoint and retry';
@@ -130,15 +120,19 @@ async function withLimitAdvice(
   try {
     const response = (await call) as Message;
     const entries = entryStatuses === undefined ? [] : response[entryStatuses];
-    for (const entry of entries as { message: string }[]) {
-      if (ENTRY_LIMITS.some((limit) => limit.test(entry.message))) entry.message += ADVICE;
+    for (const entry of entries as { message: string; reason?: GrpcErrorReason }[]) {
+      if (OWN_LIMITS.has(entry.reason)) entry.message += ADVICE;
     }
     return response;
   } catch (error) {
-    if (!(error instanceof CasheGrpcError)) throw error;
+    if (!(error instanceof CasheGrpcError) || !isOwnLimit(error, work)) throw error;
     const message = error.message.replace(`${error.code}: `, '');
-    const limits = 'ops' in work && work.ops.length > 1 ? MANY_OP_LIMITS : OWN_LIMITS;
-    if (!limits.some((limit) => limit.test(message))) throw error;
     throw new CasheGrpcError(error.code, message + ADVICE, error, error.reason);
   }
+}
+
+/** The client's own queue also limits batched calls, and a single op must fit a batch too. */
+function isOwnLimit({ cause, reason }: CasheGrpcError, work: Work): boolean {
+  if (reason === 'REQUEST_TOO_LARGE') return 'ops' in work && work.ops.length > 1;
+  return cause instanceof RpcError && OWN_LIMITS.has(reason);
 }

@@ -98,7 +98,7 @@ function readValue(reader: WireReader, field: TypedField): unknown {
     case 'int64':
       return integerOf(field, reader.int64());
     default:
-      return reader.uint();
+      return reader.uint(field.name);
   }
 }
 

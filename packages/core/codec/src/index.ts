@@ -412,7 +412,6 @@ export {
   decodeCountPage,
   decodeScanPage,
   decodeScanRange,
-  decodeStepArguments,
   decodeTransactionResult,
   decodeWatchPart,
   encodeClearPage,
@@ -470,7 +469,7 @@ export {
   weightOfTags,
 } from './ops/key.js';
 export { type KeySpan, keySpanOf, keyText } from './ops/key-span.js';
-export { decodeTransaction } from './ops/op-parser.js';
+export { decodeTransaction, kindOfTag } from './ops/op-parser.js';
 export {
   asLock,
   formatOf,

@@ -31,11 +31,17 @@ export interface CasheErrorDetails {
   readonly replies?: readonly unknown[] | undefined;
 }
 
+/** The reasons that tell apart the limits that have the same error code. */
+export type LimitReason =
+  | ('REQUEST_TOO_LARGE' | 'RESPONSE_TOO_LARGE' | 'QUEUE_FULL')
+  | ('IDEMPOTENCY_MEMORY_FULL' | 'IDEMPOTENCY_RESULT_TOO_LARGE');
+
 /** The failure of one op. */
 export interface Failure {
   readonly code: CasheErrorCode;
   readonly message: string;
   readonly outcome: CasheOutcome;
+  readonly limit?: LimitReason;
 }
 
 /**
@@ -91,6 +97,16 @@ export class CasheError extends Error {
     this.errors = details.errors;
     if (details.replyCode !== undefined) this.replyCode = details.replyCode;
     if (details.replies !== undefined) this.replies = details.replies;
+  }
+}
+
+/** An op that a limit has rejected. gRPC and REST report `reason` to their callers. */
+export class OpLimitError extends CasheError {
+  readonly reason: LimitReason;
+
+  constructor(reason: LimitReason, message: string, key?: string) {
+    super('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted', key });
+    this.reason = reason;
   }
 }
 

@@ -1,6 +1,7 @@
 // Turns requests into ops, and their results into responses. A node and the generated client both
 // use these handlers, so they cannot differ.
 
+export { type LimitReason, OpLimitError } from './error.js';
 export type { ExecuteInput } from './handlers/execute-messages.js';
 export {
   CallError,

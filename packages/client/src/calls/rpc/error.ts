@@ -150,6 +150,7 @@ type ReplyCode =
 /** The most specific cause of a failed call. Only a script's own error codes are not listed. */
 export type GrpcErrorReason =
   | ('LOCK_HELD' | 'LOCK_LOST')
+  | ('REQUEST_TOO_LARGE' | 'RESPONSE_TOO_LARGE' | 'QUEUE_FULL')
   | ('IDEMPOTENCY_KEY_REUSED' | 'IDEMPOTENCY_MEMORY_FULL' | 'IDEMPOTENCY_RESULT_TOO_LARGE')
   | Exclude<CasheErrorCode, 'INVALID_VALUE'>
   | NodeCode

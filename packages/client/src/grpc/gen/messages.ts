@@ -607,6 +607,8 @@ export interface SetManyResult {
   conditionFailed: boolean;
   /** As SetResponse.previous. */
   previous: Previous | undefined;
+  /** The most specific cause, such as WRONGTYPE, when code is not Code.OK. */
+  reason?: string | undefined;
 }
 
 /** DeleteManyRequest names up to 1,024 keys in total. */
@@ -642,6 +644,8 @@ export interface DeleteManyResult {
   conditionFailed: boolean;
   /** As SetResponse.previous. */
   previous: Previous | undefined;
+  /** As SetManyResult.reason. */
+  reason?: string | undefined;
 }
 
 /**

@@ -262,6 +262,7 @@ export const fields: Fields = {
     {"number":4,"name":"revision","kind":"uint64"},
     {"number":5,"name":"conditionFailed","kind":"bool"},
     {"number":6,"name":"previous","kind":"message","message":"Previous","isOptional":true},
+    {"number":7,"name":"reason","kind":"string","isOptional":true},
   ],
   DeleteManyRequest: [
     {"number":1,"name":"keys","kind":"string","isRepeated":true,"isAlternative":true,"shortFor":"entries"},
@@ -278,6 +279,7 @@ export const fields: Fields = {
     {"number":5,"name":"revision","kind":"uint64"},
     {"number":6,"name":"conditionFailed","kind":"bool"},
     {"number":7,"name":"previous","kind":"message","message":"Previous","isOptional":true},
+    {"number":8,"name":"reason","kind":"string","isOptional":true},
   ],
   TransactionRequest: [
     {"number":1,"name":"conditions","kind":"message","message":"KeyCondition","isRepeated":true,"isAlternative":true},

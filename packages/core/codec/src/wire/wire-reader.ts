@@ -36,10 +36,10 @@ export class WireReader implements Cursor {
     return tag;
   }
 
-  /** uint64 as a number: 0 to 2^53 - 1. */
-  uint(): number {
+  /** uint64 as a number: 0 to 2^53 - 1. `name` is the field's name, for the error. */
+  uint(name = 'an integer'): number {
     const value = readVarint(this, this.#end);
-    if (value < 0) throw new CodecError('an integer is truncated or above 2^53 - 1');
+    if (value < 0) throw new CodecError(`${name} is truncated or above 2^53 - 1`);
     return value;
   }
 
@@ -49,10 +49,10 @@ export class WireReader implements Cursor {
     return value;
   }
 
-  uint32(): number {
-    const value = this.uint();
-    if (value > UINT32_MAX) throw new CodecError(`${value} does not fit in a uint32`);
-    return value;
+  uint32(name?: string): number {
+    const value = this.uint(name);
+    if (value <= UINT32_MAX) return value;
+    throw new CodecError(`${name ? `${name}: ` : ''}${value} does not fit in a uint32`);
   }
 
   bool(): boolean {

@@ -1,4 +1,5 @@
 // Every replica must decode an increment's arguments and a counter identically, or reject them.
+
 import {
   COUNT_MAX,
   COUNT_MIN,
@@ -6,7 +7,6 @@ import {
   createReader,
   createWriter,
   decodeStep,
-  decodeStepArguments,
   encodeStep,
   isWide,
   stepError,
@@ -14,6 +14,7 @@ import {
 import { Step } from '@cashe/proto';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
+import { decodeStepArguments } from '../../src/ops/gen/values.js';
 import { int64 } from '../support/arbitraries.js';
 import { holds } from '../support/holds.js';
 

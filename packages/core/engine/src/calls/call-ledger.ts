@@ -1,5 +1,5 @@
 import { BATCH_BYTES_TARGET, type OpPayload, type ReadResult } from '@cashe/codec';
-import { CasheError, type CasheOutcome, type Failure } from '../error.js';
+import { CasheError, type CasheOutcome, type Failure, OpLimitError } from '../error.js';
 import type { LinkFailure } from '../ports.js';
 import type { OpCall } from './op-call.js';
 
@@ -64,12 +64,15 @@ export class CallLedger {
 
   failed(call: OpCall, failure: Failure): void {
     if (this.rescue?.(call, failure) || !this.#settle(call, failure.outcome)) return;
-    const { code, message, outcome } = failure;
+    const { code, message, outcome, limit } = failure;
     const isTimeout = code === 'DEADLINE_EXCEEDED' || code === 'UNKNOWN_OUTCOME';
     const outage = isTimeout ? this.#outage() : undefined;
     const cause = outage && !message.includes(outage.message) ? ` (${outage.message})` : '';
     call.circuit?.failed(code);
-    const error = new CasheError(code, message + cause, { outcome, key: call.op.key });
+    const { key } = call.op;
+    const error = limit
+      ? new OpLimitError(limit, message, key)
+      : new CasheError(code, message + cause, { outcome, key });
     call.caller.onFailed(call.index, error);
   }
 

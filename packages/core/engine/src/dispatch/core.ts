@@ -487,7 +487,7 @@ class ClientCore implements Core {
     // Ops with a `place` bypass the limit: the queued calls may be waiting for that placeholder.
     if (isFull && !followsBacklog && !call.caller.place && !call.caller.exceedsQueue) {
       const message = `more than ${waitingOpsMax} ops or ${waitingBytesMax} bytes are queued`;
-      return { code: 'RESOURCE_EXHAUSTED', message, outcome };
+      return { code: 'RESOURCE_EXHAUSTED', message, outcome, limit: 'QUEUE_FULL' };
     }
     if (!this.#circuits.mayBreak) return undefined;
     call.circuit = this.#circuits.of(this.#lanes.groupFor(call));

@@ -51,7 +51,7 @@ export function decodeExecute(bytes: Uint8Array): DecodedExecute {
       transaction.push(readArgs(reader, (other) => reader.skip(other)));
       reader.leave(outer);
     } else if (tag === WATCHES) watches.push(binaryOf(reader.view()));
-    else if (tag === DATABASE) database = reader.uint32();
+    else if (tag === DATABASE) database = reader.uint32('database');
     else if (tag === BINARY_REPLIES) binaryReplies = reader.bool();
     else reader.skip(tag);
   });

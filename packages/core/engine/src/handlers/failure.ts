@@ -3,7 +3,7 @@
  * unknown) and a message. Each frontend encodes them for its protocol and may add its own codes.
  */
 import { type Code, type CodeName, codeName, Outcome } from '@cashe/codec';
-import { CasheError, type CasheErrorCode, type CasheOutcome } from '../error.js';
+import { CasheError, type CasheErrorCode, type CasheOutcome, OpLimitError } from '../error.js';
 
 /** Excludes INVALID_VALUE, which only the SDK's client-side schema validation raises. */
 export type FailureCode = CodeName | Exclude<CasheErrorCode, 'INVALID_VALUE'>;
@@ -54,7 +54,8 @@ export function failureOf(error: unknown): CallFailure | undefined {
 }
 
 /** Converts the SDK error of a failed op to a call failure. */
-export function failureOfOp({ code, outcome, message, replyCode }: CasheError): CallFailure {
+export function failureOfOp(error: CasheError): CallFailure {
+  const { code, outcome, message, replyCode } = error;
   // Strip the "CODE: " prefix, since the failure has a separate field for the code.
   const text = message.replace(`${code}: `, '');
   const failure: CallFailure = {
@@ -62,6 +63,7 @@ export function failureOfOp({ code, outcome, message, replyCode }: CasheError): 
     outcome,
     message: text,
   };
+  if (error instanceof OpLimitError) return { ...failure, details: { reason: error.reason } };
   // An op's result has no field for the Redis error code, so find WRONGTYPE in the message. In a
   // transaction, the step's name comes first.
   const reply_code = replyCode ?? /(?:^|: )(WRONGTYPE) /.exec(text)?.[1];

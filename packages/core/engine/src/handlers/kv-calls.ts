@@ -1,16 +1,5 @@
 /** The unary calls of the KV service that run as ops. */
-import {
-  Consistency,
-  DecodedOp,
-  decodeStepArguments,
-  decodeTransaction,
-  encodeTransactionResult,
-  type IncrementInput,
-  type Op,
-  opFor,
-  type Transaction,
-} from '@cashe/codec';
-import { transactionOp } from '../calls/transaction-op.js';
+import { Consistency, encodeTransactionResult, type Op, opFor } from '@cashe/codec';
 import type * as messages from './gen/messages.js';
 import * as requests from './gen/requests.js';
 import * as results from './kv-results.js';
@@ -23,8 +12,10 @@ import {
   readOf,
   requireOpCount,
   type SettledOp,
+  setOf,
   writtenOf,
 } from './ops.js';
+import { decodeTransactionRequest, transactionOpOf } from './transaction-request.js';
 import { invalidationOp, transactionResultOf } from './transactions.js';
 
 interface Decoding<Request> {
@@ -68,12 +59,13 @@ export const kvCalls: Readonly<Record<KvCallName, KvCall>> = {
     response: (settled) => results.getResponse(readOf(settled).result),
   }),
   has: one({
-    decode: requests.decodeGetRequest,
+    decode: requests.decodeHasRequest,
     op: ({ key }) => opFor.has(key),
     response: (settled): messages.HasResponse => ({ found: readOf(settled).result.found }),
   }),
+  // TtlRequest has the fields of HasRequest, and GetAndTouchRequest those of TouchRequest.
   ttl: one({
-    decode: requests.decodeGetRequest,
+    decode: requests.decodeHasRequest,
     op: ({ key }) => opFor.ttl(key),
     response: (settled): messages.TtlResponse => {
       const { found, ttlMs } = readOf(settled).result;
@@ -90,9 +82,8 @@ export const kvCalls: Readonly<Record<KvCallName, KvCall>> = {
     op: (request) => opOf({ kind: 'delete', ...request }),
     response: results.deleteResponse,
   }),
-  // The requests of `touch` and `getAndTouch` have the field numbers of SetRequest.
   touch: one({
-    decode: requests.decodeSetRequest,
+    decode: requests.decodeTouchRequest,
     op: ({ key, ttlMs, noTtl }) => opOf({ kind: 'touch', key, ttlMs, noTtl }),
     response: (settled): messages.TouchResponse => {
       const { found, revision } = writtenOf(settled);
@@ -100,14 +91,13 @@ export const kvCalls: Readonly<Record<KvCallName, KvCall>> = {
     },
   }),
   getAndTouch: one({
-    decode: requests.decodeSetRequest,
+    decode: requests.decodeTouchRequest,
     op: ({ key, ttlMs, noTtl }) => opOf({ kind: 'getAndTouch', key, ttlMs, noTtl }),
     response: results.getAndTouchResponse,
   }),
   increment: one({
-    decode: decodeIncrement,
-    needsBytes: true,
-    op: ({ key, step, ttlMs, noTtl }) => incrementOf(key, step, { ttlMs, noTtl }),
+    decode: requests.decodeIncrementRequest,
+    op: ({ key, step = {}, ttlMs, noTtl }) => incrementOf(key, step, { ttlMs, noTtl }),
     response: (settled) => results.encodeCounted(countedOf(settled)),
   }),
   getMany: many({
@@ -139,11 +129,10 @@ export const kvCalls: Readonly<Record<KvCallName, KvCall>> = {
     },
     response: (settled, { keys }) => ({ results: results.deleteManyResults(settled, keys.length) }),
   }),
-  // Decoded with the op codec, exactly as the shard's replicas will decode it.
   transaction: one({
     decode: decodeTransactionRequest,
     needsBytes: true,
-    op: transactionOp,
+    op: transactionOpOf,
     response: (settled) => encodeTransactionResult(transactionResultOf(settled)),
   }),
   invalidateTag: one({
@@ -160,7 +149,7 @@ export const kvCalls: Readonly<Record<KvCallName, KvCall>> = {
     response: page,
   }),
   count: one({
-    decode: requests.decodeScanRequest,
+    decode: requests.decodeCountRequest,
     op: ({ prefix, range }) => opFor.count(prefix, range ?? {}),
     response: page,
   }),
@@ -182,37 +171,4 @@ function getOf(
   const { load, loadTags } = request;
   if (!load && loadTags === undefined) return opFor.get(key);
   return loadingGetOf(key, loadTags?.names, isStale(request));
-}
-
-function setOf(request: ReturnType<typeof requests.decodeSetRequest>, prefix: string): Op {
-  const { key, value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision } = request;
-  const { returnPrevious, lock, loadToken } = request;
-  const tags = request.tags?.names;
-  // Spreading the request would take several times as long.
-  // biome-ignore format: One line for each field would hide how little happens here.
-  return opOf({
-    kind: 'set', key, value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision,
-    returnPrevious, lock, loadToken, tags,
-  }, { prefix });
-}
-
-// Decoders for the unary KV requests that need more than `gen/requests.ts` does.
-
-/**
- * IncrementRequest with exact 64-bit arguments (`step`). ts-proto's type uses JavaScript
- * numbers, which lose precision above 2^53.
- */
-interface ExactIncrement extends Omit<messages.IncrementRequest, 'step'> {
-  readonly step: IncrementInput;
-}
-
-/** IncrementRequest shares SetRequest's field numbers, with `step` in the place of `value`. */
-function decodeIncrement(bytes: Uint8Array): ExactIncrement {
-  const { key, value, ttlMs, noTtl } = requests.decodeSetRequest(bytes);
-  return { key, step: decodeStepArguments(value), ttlMs, noTtl };
-}
-
-/** Unlike the other requests, a transaction may have no unknown fields, because it is an op. */
-function decodeTransactionRequest(bytes: Uint8Array): Transaction {
-  return decodeTransaction(DecodedOp.of(opFor.transaction('', bytes)));
 }

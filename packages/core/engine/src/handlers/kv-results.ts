@@ -12,7 +12,7 @@ import {
   type WireWriter,
 } from '@cashe/codec';
 import type { CasheOutcome } from '../error.js';
-import { CallError, type CallFailure, failureOfOp } from './failure.js';
+import { CallError, type CallFailure, failureOfOp, reasonOf } from './failure.js';
 import type {
   DeleteManyResult,
   DeleteResponse,
@@ -169,8 +169,10 @@ function succeeded<Response>(response: Response): Response & Status {
   return result;
 }
 
-function rejection({ code, message, outcome }: CallFailure): Status {
-  return { code: Code[code as CodeName], message, outcome: outcomeNumber(outcome) };
+function rejection(failure: CallFailure): Status {
+  const { code, message, outcome } = failure;
+  const reason = reasonOf(failure);
+  return { code: Code[code as CodeName], message, outcome: outcomeNumber(outcome), reason };
 }
 
 function outcomeNumber(outcome: CasheOutcome): Outcome {

@@ -24,6 +24,7 @@ import {
 } from '@cashe/codec';
 import type { CasheError } from '../error.js';
 import { type CallFailure, failureOfOp, invalidArgument } from './failure.js';
+import type { decodeSetRequest } from './gen/requests.js';
 
 /** An op as given in a request. `opOf` checks that its fields are valid for its kind. */
 interface OpInput extends ProvidedFields {
@@ -82,6 +83,18 @@ function inputError(input: OpInput, isNew: boolean, ttlName: string): string | u
   if (tagError !== undefined || loadToken === undefined || LOAD_TOKEN.test(loadToken))
     return tagError;
   return 'the load token is malformed: pass the one that the miss has returned';
+}
+
+export function setOf(request: ReturnType<typeof decodeSetRequest>, prefix: string): Op {
+  const { key, value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision } = request;
+  const { returnPrevious, lock, loadToken } = request;
+  const tags = request.tags?.names;
+  // Spreading the request would take several times as long.
+  // biome-ignore format: One line for each field would hide how little happens here.
+  return opOf({
+    kind: 'set', key, value, ttlMs, keepTtl, noTtl, ifAbsent, ifPresent, ifRevision,
+    returnPrevious, lock, loadToken, tags,
+  }, { prefix });
 }
 
 /** Builds a get whose miss returns a load token for a value with these tags. */

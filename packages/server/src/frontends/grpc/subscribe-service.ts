@@ -61,7 +61,7 @@ const CLUSTER_ID = 0x3a;
 const NAMES_MAX = defaultPubSubLimits.subscriptionsMax + defaultPubSubLimits.patternsMax;
 
 /** Takes the bytes of names as they are. The generated decoder would replace invalid UTF-8. */
-function decodeQuery(bytes: Uint8Array): SubscriptionQuery {
+export function decodeQuery(bytes: Uint8Array): SubscriptionQuery {
   const reader = createReader(bytes);
   const names: Record<SubscriptionKind, Bytes[]> = { channel: [], pattern: [], shard: [] };
   let clusterId = '';

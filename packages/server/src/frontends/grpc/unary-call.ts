@@ -268,7 +268,7 @@ export class UnaryCall {
 
 function tooLarge({ bytesMax, source }: MessageLimit): StatusObject {
   const message = `the message exceeds ${bytesMax} bytes (${source})`;
-  return toStatus(rejectedCall('TOO_LARGE', message).failure);
+  return toStatus(rejectedCall('TOO_LARGE', message, { reason: 'REQUEST_TOO_LARGE' }).failure);
 }
 
 const notReceivedInTime: StatusObject = toStatus({

@@ -18,6 +18,7 @@ import {
   CallError,
   type CallFailure,
   failureOf,
+  OpLimitError,
   orderedRunsOf,
   RESULT_BYTES,
   rejectedCall,
@@ -678,5 +679,5 @@ function endOfSlice(ops: readonly Op[], start: number, valuesMax: number): numbe
 
 function responseLimitError(key: string | undefined, bytes: number): CasheError {
   const message = `previous values could exceed the ${bytes}-byte response limit; send fewer ops`;
-  return new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted', key });
+  return new OpLimitError('RESPONSE_TOO_LARGE', message, key);
 }

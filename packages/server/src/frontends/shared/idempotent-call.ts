@@ -37,6 +37,7 @@ import {
   type CallFailure,
   failureOf,
   invalidArgument,
+  OpLimitError,
   rejectedCall,
   type SettledOp,
 } from '@cashe/engine/handlers';
@@ -148,7 +149,7 @@ export class IdempotentCall {
         throw inDoubt(failure, OTHERS_MAY_HAVE_RUN);
       }
     }
-    return settled;
+    return settled.map(withLimitReason);
   }
 
   /** An op runs again if a split has parted it from its key's binding while it waited. */
@@ -364,6 +365,15 @@ export class IdempotentCall {
  */
 function reasonOf({ message, outcome }: CallFailure): Reason | undefined {
   return outcome === 'notCommitted' ? reasons.get(message) : undefined;
+}
+
+/** A shard's rejection has only its fixed message. */
+function withLimitReason(op: SettledOp): SettledOp {
+  if (op.kind !== 'failed') return op;
+  const failure = failureOf(op.error);
+  const reason = failure && reasonOf(failure);
+  if (reason === undefined || reason === 'IDEMPOTENCY_KEY_REUSED') return op;
+  return { ...op, error: new OpLimitError(reason, idempotencyErrors[reason], op.error.key) };
 }
 
 /** Reports the whole call as unknown. `why` is added if the failed step itself had no effect. */

@@ -4,8 +4,7 @@
  */
 
 import type { Op } from '@cashe/codec';
-import { CasheError } from '@cashe/engine/api';
-import { RESULT_BYTES, type SettledOp } from '@cashe/engine/handlers';
+import { OpLimitError, RESULT_BYTES, type SettledOp } from '@cashe/engine/handlers';
 import { FREE_BYTES } from '@cashe/frontend';
 import type { CallOutput } from './call-output.js';
 
@@ -105,7 +104,7 @@ export class RunResults {
     if (end === formerEnd) return;
     this.#end = end;
     const message = `the values exceed ${bytesMax} bytes in total; request fewer keys`;
-    const error = new CasheError('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted' });
+    const error = new OpLimitError('RESPONSE_TOO_LARGE', message);
     for (let index = end; index < formerEnd; index++) {
       if (this.#ops[index]!.kind !== 'get') continue;
       this.#put(index, { kind: 'failed', error });

@@ -12,7 +12,7 @@ import { MESSAGE_BYTES_LIMIT } from '@cashe/codec';
 import { framed } from '@cashe/engine';
 import { type StatusObject, status } from '@grpc/grpc-js';
 import { errorText } from '../../system/errors.js';
-import { rejection } from '../error-info.js';
+import { rejection, withErrorInfo } from '../error-info.js';
 import { fail } from '../grpc-response.js';
 import { CHUNK_OVERHEAD_BYTES } from '../message-progress.js';
 import type { RpcStream } from '../rpc-stream.js';
@@ -255,5 +255,5 @@ function tooLarge(): StatusObject {
   const message = `the message exceeds ${MESSAGE_BYTES_LIMIT} bytes (a fixed limit)`;
   const error = rejection(status.INVALID_ARGUMENT, message);
   error.metadata.set('cashe-code', 'TOO_LARGE');
-  return error;
+  return withErrorInfo(error, 'REQUEST_TOO_LARGE');
 }

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { fields } from '../../../../client/test/grpc/support/schema.js';
 import { startRedisNodes } from '../../support/redis-nodes.js';
+import { comparable } from './support/comparable.js';
 import { requestsOf, unaryMethods } from './support/random-requests.js';
 
 const stubs = { ...main, ...data };
@@ -30,22 +31,6 @@ beforeAll(async () => {
   channel = new main.KVClient(other, main.credentials.createInsecure());
   stops.push(generated.close, () => channel.close());
 });
-
-/** These differ between any two clusters, so only their presence is compared. */
-const VARYING = /^(revision|ttlMs|idleMs|loadToken|next)$/;
-
-function comparable(value, name = '') {
-  if (VARYING.test(name) && value !== undefined) return value === 0 ? 0 : 'set';
-  if (ArrayBuffer.isView(value)) return `bytes ${Buffer.from(value).toString('hex')}`;
-  if (Array.isArray(value)) return value.map((item) => comparable(item));
-  if (typeof value !== 'object') return value;
-  // Only the stubs have `slots`, which is always empty. Only the client marks omitted values.
-  const entries = Object.entries(value).filter(
-    ([key, item]) =>
-      item !== undefined && key !== 'isValueOmitted' && !(key === 'slots' && item.length === 0),
-  );
-  return Object.fromEntries(entries.map(([key, item]) => [key, comparable(item, key)]));
-}
 
 function withBuffers(value) {
   if (ArrayBuffer.isView(value)) expect(Buffer.isBuffer(value)).toBe(true);

@@ -217,6 +217,7 @@ const failures = {
 it.each(Object.keys(failures))('fails every form of a call with %s', async (title) => {
   const [client, options] = await failures[title]();
   const [code] = title.split(',');
+  const reason = code === 'RESOURCE_EXHAUSTED' ? 'QUEUE_FULL' : code;
   const kinds = [writes, reads, unordered].flatMap((calls) => Object.entries(calls));
   for (const [name, requestOf] of kinds) {
     for (const [form, optionsOf] of Object.entries(forms)) {
@@ -224,7 +225,7 @@ it.each(Object.keys(failures))('fails every form of a call with %s', async (titl
       const request = requestOf('k', 'p:', 1);
       const error = await comparable(call(client, name, request, given));
       const { key } = request.claim ?? request;
-      expect([name, form, error]).toEqual([name, form, `${code} ${code} notCommitted ${key}`]);
+      expect([name, form, error]).toEqual([name, form, `${code} ${reason} notCommitted ${key}`]);
     }
   }
 });
@@ -288,13 +289,16 @@ it('names the way out of the limits that only a call on its own has', async () =
   const value = Buffer.alloc(2 ** 20);
   await kv.set({ key: 'mebibyte', value });
   const keys = Array(140).fill('mebibyte');
-  await expect(kv.getMany({ keys }, { metadata })).rejects.toThrow(advice);
+  const limit = (reason) => ({ reason, message: expect.stringMatching(advice) });
+  const ofResponse = limit('RESPONSE_TOO_LARGE');
+  await expect(kv.getMany({ keys }, { metadata })).rejects.toMatchObject(ofResponse);
   // The limit of a stock client, so that the test writes little.
   const small = { metadata: { 'cashe-large-responses': 'false' } };
   const entries = Array(6).fill({ key: 'mebibyte', value, returnPrevious: true });
-  await expect(kv.setMany({ entries }, small)).rejects.toThrow(advice);
+  await expect(kv.setMany({ entries }, small)).rejects.toMatchObject(ofResponse);
   const many = Array(70).fill({ key: 'mebibyte', value });
-  await expect(kv.setMany({ entries: many }, { metadata })).rejects.toThrow(advice);
+  const queued = kv.setMany({ entries: many }, { metadata });
+  await expect(queued).rejects.toMatchObject(limit('QUEUE_FULL'));
 });
 
 it.each(Object.keys(forms))('lets a later push end a %s pop that waits', async (form) => {

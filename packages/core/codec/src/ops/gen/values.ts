@@ -696,21 +696,21 @@ function writeChangesRange(writer: WireWriter, message: ChangesRangeInput): void
   writer.bool(8, message.keep);
 }
 
-function readWatchPosition(reader: WireReader): WatchPosition {
+function readWatchPosition(reader: WireReader, earlier?: WatchPosition): WatchPosition {
   const outer = reader.enter();
-  let group$: number = 0;
-  let revision$: number = 0;
-  let ordinal$: number = 0;
+  let group$: number = earlier?.group ?? 0;
+  let revision$: number = earlier?.revision ?? 0;
+  let ordinal$: number = earlier?.ordinal ?? 0;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
-        group$ = reader.uint32();
+        group$ = reader.uint32('group');
         break;
       case 16:
-        revision$ = reader.uint();
+        revision$ = reader.uint('revision');
         break;
       case 24:
-        ordinal$ = reader.uint32();
+        ordinal$ = reader.uint32('ordinal');
         break;
       default:
         reader.skip(tag);

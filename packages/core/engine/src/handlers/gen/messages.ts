@@ -82,6 +82,7 @@ export interface SetManyResult {
   revision: number;
   conditionFailed: boolean;
   previous: Previous | undefined;
+  reason?: string | undefined;
 }
 
 export interface DeleteManyResponse {
@@ -96,6 +97,7 @@ export interface DeleteManyResult {
   revision: number;
   conditionFailed: boolean;
   previous: Previous | undefined;
+  reason?: string | undefined;
 }
 
 export interface TransactionResponse {

@@ -922,7 +922,11 @@ export interface SetManyResult {
   /** As SetResponse.condition_failed. */
   conditionFailed: boolean;
   /** As SetResponse.previous. */
-  previous: Previous | undefined;
+  previous:
+    | Previous
+    | undefined;
+  /** The most specific cause, such as WRONGTYPE, when code is not CODE_OK. */
+  reason?: string | undefined;
 }
 
 /** DeleteManyRequest names up to 1,024 keys in total. */
@@ -954,7 +958,11 @@ export interface DeleteManyResult {
   /** As DeleteResponse.condition_failed. */
   conditionFailed: boolean;
   /** As SetResponse.previous. */
-  previous: Previous | undefined;
+  previous:
+    | Previous
+    | undefined;
+  /** As SetManyResult.reason. */
+  reason?: string | undefined;
 }
 
 /** ScanRequest requests one page of the keys with a prefix. */
@@ -1278,8 +1286,8 @@ export interface PublishedMessage {
  * Op is one operation of a transaction.
  *
  * On the wire, it is also one operation of a batch, whose `ops` bytes hold length-delimited Ops.
- * Decoding is strict: an op with an unknown field, a repeated singular field, a key that is not
- * UTF-8 or trailing bytes is rejected.
+ * There, decoding is strict: an op with an unknown field, a repeated singular field, a key that is
+ * not UTF-8, trailing bytes or a Step that is not canonical is rejected.
  * Field 13 of a write's request, and of a CommandUnit, is reserved for a node's idempotency token.
  * Field 16 of an Op is reserved for the op with which a node stores an idempotency record.
  */
@@ -5408,7 +5416,15 @@ export const SetManyResponse: MessageFns<SetManyResponse> = {
 };
 
 function createBaseSetManyResult(): SetManyResult {
-  return { code: 0, message: "", outcome: 0, revision: 0, conditionFailed: false, previous: undefined };
+  return {
+    code: 0,
+    message: "",
+    outcome: 0,
+    revision: 0,
+    conditionFailed: false,
+    previous: undefined,
+    reason: undefined,
+  };
 }
 
 export const SetManyResult: MessageFns<SetManyResult> = {
@@ -5430,6 +5446,9 @@ export const SetManyResult: MessageFns<SetManyResult> = {
     }
     if (message.previous !== undefined) {
       Previous.encode(message.previous, writer.uint32(50).fork()).join();
+    }
+    if (message.reason !== undefined) {
+      writer.uint32(58).string(message.reason);
     }
     return writer;
   },
@@ -5495,6 +5514,14 @@ export const SetManyResult: MessageFns<SetManyResult> = {
             message.previous = Previous.decode(reader, reader.uint32());
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5519,6 +5546,7 @@ export const SetManyResult: MessageFns<SetManyResult> = {
         ? globalThis.Boolean(object.condition_failed)
         : false,
       previous: isSet(object.previous) ? Previous.fromJSON(object.previous) : undefined,
+      reason: isSet(object.reason) ? globalThis.String(object.reason) : undefined,
     };
   },
 
@@ -5542,6 +5570,9 @@ export const SetManyResult: MessageFns<SetManyResult> = {
     if (message.previous !== undefined) {
       obj.previous = Previous.toJSON(message.previous);
     }
+    if (message.reason !== undefined) {
+      obj.reason = message.reason;
+    }
     return obj;
   },
 
@@ -5558,6 +5589,7 @@ export const SetManyResult: MessageFns<SetManyResult> = {
     message.previous = (object.previous !== undefined && object.previous !== null)
       ? Previous.fromPartial(object.previous)
       : undefined;
+    message.reason = object.reason ?? undefined;
     return message;
   },
 };
@@ -5721,7 +5753,16 @@ export const DeleteManyResponse: MessageFns<DeleteManyResponse> = {
 };
 
 function createBaseDeleteManyResult(): DeleteManyResult {
-  return { code: 0, message: "", outcome: 0, found: false, revision: 0, conditionFailed: false, previous: undefined };
+  return {
+    code: 0,
+    message: "",
+    outcome: 0,
+    found: false,
+    revision: 0,
+    conditionFailed: false,
+    previous: undefined,
+    reason: undefined,
+  };
 }
 
 export const DeleteManyResult: MessageFns<DeleteManyResult> = {
@@ -5746,6 +5787,9 @@ export const DeleteManyResult: MessageFns<DeleteManyResult> = {
     }
     if (message.previous !== undefined) {
       Previous.encode(message.previous, writer.uint32(58).fork()).join();
+    }
+    if (message.reason !== undefined) {
+      writer.uint32(66).string(message.reason);
     }
     return writer;
   },
@@ -5819,6 +5863,14 @@ export const DeleteManyResult: MessageFns<DeleteManyResult> = {
             message.previous = Previous.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.reason = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5844,6 +5896,7 @@ export const DeleteManyResult: MessageFns<DeleteManyResult> = {
         ? globalThis.Boolean(object.condition_failed)
         : false,
       previous: isSet(object.previous) ? Previous.fromJSON(object.previous) : undefined,
+      reason: isSet(object.reason) ? globalThis.String(object.reason) : undefined,
     };
   },
 
@@ -5870,6 +5923,9 @@ export const DeleteManyResult: MessageFns<DeleteManyResult> = {
     if (message.previous !== undefined) {
       obj.previous = Previous.toJSON(message.previous);
     }
+    if (message.reason !== undefined) {
+      obj.reason = message.reason;
+    }
     return obj;
   },
 
@@ -5887,6 +5943,7 @@ export const DeleteManyResult: MessageFns<DeleteManyResult> = {
     message.previous = (object.previous !== undefined && object.previous !== null)
       ? Previous.fromPartial(object.previous)
       : undefined;
+    message.reason = object.reason ?? undefined;
     return message;
   },
 };
