@@ -13,10 +13,8 @@ export interface Authenticated {
 export type Authentication = Authenticated | { readonly ok: false; readonly failure: CallFailure };
 
 export interface ClientAuthenticator {
-  /**
-   * `connection` carries the certificate's principal. `authorization` is the HTTP header's value.
-   */
-  authenticate(connection: Origin, authorization: string | undefined): Authentication;
+  /** Looks the token up by its hash, so it may have any bytes. */
+  authenticateToken(connection: Origin, token: Uint8Array): Authentication;
   /** Returns a failure if the caller's token has since been revoked. */
   revocation(caller: Authenticated): CallFailure | undefined;
 }

@@ -141,7 +141,7 @@ export const sessionCommands: readonly PortCommand[] = [
 
 function authenticate(client: Connection, token: Bytes): void {
   const { authenticator } = client.port.dispatcher;
-  const result = authenticator.authenticate(client.peer, `Bearer ${token}`);
+  const result = authenticator.authenticateToken(client.peer, Buffer.from(token, 'latin1'));
   if (result.ok) {
     client.caller = result;
     return;

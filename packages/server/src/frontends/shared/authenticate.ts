@@ -31,11 +31,12 @@ export class Authenticator implements ClientAuthenticator {
     if (authorization === undefined || this.#isForProxy(authorization)) {
       return { ok: true, origin: connection, tokenSha256: undefined };
     }
-    const { address } = connection;
     const token = bearerToken(authorization);
-    if (token === undefined) {
-      return this.#reject(address, 'the authorization is not of the form "Bearer TOKEN"');
-    }
+    if (token === undefined) return this.#reject(connection.address, MALFORMED);
+    return this.authenticateToken(connection, token);
+  }
+
+  authenticateToken({ address }: Origin, token: string | Uint8Array): Authentication {
     const table = this.#tokens();
     if (table === undefined) return notYet;
     const known = table.find(token);
@@ -92,6 +93,8 @@ function unauthenticated(message: string): CallFailure {
   return { code: 'UNAUTHENTICATED', outcome: 'notCommitted', message };
 }
 
+const MALFORMED =
+  'the authorization is not of the form "Bearer TOKEN", with a token of letters, digits and -._~+/=';
 const GRANTED = ['read', 'write', 'admin'] as const;
 const RETRY_AFTER_MS = 1_000;
 

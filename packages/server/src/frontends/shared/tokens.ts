@@ -44,7 +44,7 @@ export class TokenTable {
   }
 
   /** Looks up a token in constant time: every entry is compared, to prevent timing attacks. */
-  find(token: string): KnownToken | undefined {
+  find(token: string | Uint8Array): KnownToken | undefined {
     const digest = digestOf(token);
     let found: KnownToken | undefined;
     for (const known of this.#tokens) {
@@ -66,6 +66,6 @@ interface KnownToken {
   readonly digest: Buffer;
 }
 
-function digestOf(token: string): Buffer {
+function digestOf(token: string | Uint8Array): Buffer {
   return createHash('sha256').update(token).digest();
 }
