@@ -149,7 +149,7 @@ export class TestCommands {
       this.#stamps.set(key, stamp);
       return stamp;
     },
-    isUnchanged: (key, stamp) => this.#stamps.get(key) === stamp,
+    stateOf: (key, stamp) => (this.#stamps.get(key) === stamp ? 'unchanged' : 'changed'),
   };
 }
 

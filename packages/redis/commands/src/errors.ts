@@ -44,3 +44,12 @@ export function unknownCommand(args: readonly Bytes[]): Bytes {
   const pointer = '(COMMAND LIST on the Redis port shows what Cashe supports)';
   return `ERR unknown command '${name}', with args beginning with: ${quoted}${pointer}`;
 }
+
+/** The reply to an EXEC whose transaction has not run because of `error`. No client retries it. */
+export function execAbort(error: Bytes): Bytes {
+  return `EXECABORT Transaction discarded because of: ${error}`;
+}
+
+export const WATCH_LOST: Bytes =
+  'TRYAGAIN the shard cannot tell whether a watched key has changed, because its leader or its ' +
+  'slots have changed, or the watch is too old: start again with WATCH';

@@ -8,7 +8,15 @@ export {
 } from './collections/shared/double.js';
 export { takeableCount } from './collections/takeable.js';
 export { type Command, isWrite, keysOf } from './command.js';
-export { CommandError, CROSS_SLOT, LimitError, unknownCommand, wrongArity } from './errors.js';
+export {
+  CommandError,
+  CROSS_SLOT,
+  execAbort,
+  LimitError,
+  unknownCommand,
+  WATCH_LOST,
+  wrongArity,
+} from './errors.js';
 export type {
   Backlog,
   Environment,
@@ -16,6 +24,7 @@ export type {
   Publication,
   ShardView,
   WatchedKeys,
+  WatchState,
 } from './evaluate/environment.js';
 export type { KeyChange, RequestContext } from './evaluate/evaluation.js';
 export {

@@ -1,12 +1,5 @@
 /** The blocking commands of the Redis port. In a transaction or script they do not block. */
-import {
-  type Bytes,
-  type CommandArgs,
-  detached,
-  encodeReply,
-  errorReply,
-  NULL_ARRAY,
-} from '@cashe/codec';
+import { type Bytes, type CommandArgs, detached, encodeReply, errorReply } from '@cashe/codec';
 import { commands, waitPlanOf } from '@cashe/commands';
 import { type BlockedCall, type BlockingRunner, mayBlock } from '@cashe/frontend';
 import { realClock } from '@cashe/frontend/system';
@@ -80,7 +73,8 @@ function block(
         const isLate = isOverdue();
         if (isHidden && hasNotRun && needsReply && isLate) {
           call?.cancel();
-          finish(encodeReply(NULL_ARRAY, client.protocol));
+          withheld = undefined;
+          finish(reply);
           return;
         }
         if (isHidden && hasNotRun && !client.isClosing && !isLate && resendsLeft-- > 0) {

@@ -3,11 +3,15 @@
  * the connection has run that command. See docs/internals/commands.md#pipelines.
  */
 import { binaryOfReply } from '@cashe/codec';
+import { execAbort, WATCH_LOST } from '@cashe/commands';
+import { encodeError } from './error-replies.js';
 import { isHousekeeping } from './housekeeping.js';
 import { type DeferredCommand, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
 type Due = PendingUnit | DeferredCommand;
+
+const LOST_WATCH = encodeError(execAbort(WATCH_LOST));
 
 export class DueReplies {
   /** The size of the waiting units' replies. */
@@ -76,7 +80,8 @@ export class DueReplies {
 
   #write(unit: PendingUnit): void {
     const owner = this.#owner;
-    const isFailure = unit.hasFailed && unit.done === undefined && !unit.isMuted;
+    const hasFailed = unit.hasFailed || (unit.watches.length > 0 && unit.reply === LOST_WATCH);
+    const isFailure = hasFailed && unit.done === undefined && !unit.isMuted;
     const reply = isFailure
       ? owner.dueError(binaryOfReply(unit.reply!), isHousekeeping(unit.commands))
       : unit.reply!;

@@ -5,9 +5,9 @@
  * The node tries a standalone client's blocking command up to 16 more times within its timeout, and
  * then closes the connection. If the outcome is unknown, the node closes the connection at once.
  *
- * ioredis gets the null reply of a timeout instead, but an attempt that may have popped an element
+ * ioredis gets TRYAGAIN at the timeout instead, but an attempt that may have popped an element
  * still closes the connection first. If the outage has already interrupted the same command from
- * that host, the timeout counts from the first attempt.
+ * that host, the timeout counts from the first attempt. A null would claim that the keys are empty.
  */
 import type { Bytes, CommandArgs } from '@cashe/codec';
 import { realClock } from '@cashe/frontend/system';

@@ -4,8 +4,8 @@
  * See docs/internals/commands.md#errors-that-clients-retry.
  */
 
-import { type Bytes, binaryOfReply, encodeReply, NULL_ARRAY } from '@cashe/codec';
-import { listedKeys, REGROUPING } from '@cashe/commands';
+import { type Bytes, binaryOfReply } from '@cashe/codec';
+import { execAbort, listedKeys, REGROUPING } from '@cashe/commands';
 import type { CallFailure } from '@cashe/engine/handlers';
 import type { PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
@@ -89,7 +89,8 @@ export function replaceUnsafeErrors(
       written.add(unit);
       written.hasAll ||= resendsPipelines;
     } else if (at < count && unit.watches.length > 0) {
-      unit.reply = encodeReply(NULL_ARRAY, owner.protocol);
+      // A client would resend the transaction without its WATCH.
+      unit.reply = `-${execAbort(binaryOfReply(unit.reply!).slice(1))}`;
     } else if (at < count && unit.done === undefined) {
       const isOvertaken =
         racing.has(unit) || written.overlaps(unit) || (!unit.isReadOnly && used.overlaps(unit));

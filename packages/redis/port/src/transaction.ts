@@ -92,8 +92,8 @@ export class Watches {
    */
   readonly #tokens = new Map<Bytes, Bytes>();
   firstKey: Bytes | undefined;
-  /** A WATCH has failed, so the transaction must not run. */
-  isBroken = false;
+  /** The error of a WATCH that has failed, so that the transaction must not run. */
+  error: Bytes | undefined;
   bytes = 0;
 
   get tokens(): readonly Bytes[] {

@@ -88,7 +88,7 @@ export class StoreServer {
       onSpannedSlots: undefined,
       backlog: { fillsCache: false },
       scripts: undefined,
-      watches: { register: () => 'stamp', isUnchanged: () => true },
+      watches: { register: () => 'stamp', stateOf: () => 'unchanged' },
       wantsEvents: true,
       subscribers: () => 0,
       random: () => {

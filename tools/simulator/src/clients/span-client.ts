@@ -31,7 +31,7 @@ type Listener = Parameters<Core['onStatus']>[0];
 
 const THINK_MS_MAX = 50;
 const TIMEOUTS_MS: readonly number[] = [100, 1_000, 3_000];
-const REJECTED = /^(OOM|NOPERM|EXECABORT .*NOPERM|ERR no such key)/;
+const REJECTED = /^(OOM|NOPERM|EXECABORT .*(NOPERM|whether a watched key)|ERR no such key)/;
 const SOURCE_TTL_MS = 2_000;
 /** What the conversion of a TTL between two shards may round off. */
 const MOVE_ROUNDING_MS = 3;

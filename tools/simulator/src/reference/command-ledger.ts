@@ -62,7 +62,7 @@ type State = ReadonlyMap<string, ModelValue>;
  * The errors with which a whole command or transaction may be rejected, given the run's memory
  * limits and access policies.
  */
-const REJECTED = /^-(OOM|NOPERM|EXECABORT .*NOPERM)/;
+const REJECTED = /^-(OOM|NOPERM|EXECABORT .*(NOPERM|cannot tell whether a watched key))/;
 const ABORTED: Bytes = encodeReply(NULL_ARRAY, 2);
 
 export class CommandLedger {

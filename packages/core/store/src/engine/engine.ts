@@ -236,10 +236,14 @@ export class Engine {
 
   traceOf(key: Bytes, exists: boolean): number {
     if (key.length > this.keyBuffer.length) return 0;
-    this.traces ??= new Float64Array(2 * TRACES).fill(this.revision);
     const end = writeBinary(key, this.keyBuffer, 0);
     const bucket = this.hashes.at(this.keyBuffer, 0, end) & (TRACES - 1);
-    return this.traces[exists ? TRACES + bucket : bucket]!;
+    return this.startTraces()[exists ? TRACES + bucket : bucket]!;
+  }
+
+  private startTraces(): Float64Array {
+    this.traces ??= new Float64Array(2 * TRACES).fill(this.revision);
+    return this.traces;
   }
 
   /** A revision since which a record that is not live has been so. An expiry has no revision. */
@@ -483,6 +487,8 @@ export class Engine {
   beginEffects(): void {
     // The previous entry may have raised the limits or imported keys.
     this.capacity.settle();
+    // Should this replica come to lead, it must judge the WATCHes of its predecessor.
+    this.startTraces();
     this.inTransaction = true;
     this.inEffects = true;
   }

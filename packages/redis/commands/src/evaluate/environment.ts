@@ -123,16 +123,18 @@ export interface MemoryLoans {
   holdsForReads(added: Usage): boolean;
 }
 
-/**
- * The leader's registry of the keys that clients WATCH, in the form that `storedKeyOf` returns.
- * Revisions cannot take its place, because EXPIRE keeps a key's revision and a deleted key has
- * none.
- */
+/** What has happened to a watched key. `changed` and `unchanged` are both certain. */
+export type WatchState = 'changed' | 'unchanged' | 'unknown';
+
+/** The leader's registry of the keys that clients WATCH, in the form that `storedKeyOf` returns. */
 export interface WatchedKeys {
   /** Starts watching the key. Returns an id of the registration (a stamp), which has no spaces. */
   register(key: Bytes): Bytes;
-  /** False if the key has changed since `register` returned `stamp`, or if that cannot be told. */
-  isUnchanged(key: Bytes, stamp: Bytes): boolean;
+  /**
+   * Whether the key has been written since `register` returned `stamp`. A removal need not count,
+   * because the caller compares the key's existence.
+   */
+  stateOf(key: Bytes, stamp: Bytes): WatchState;
 }
 
 /**

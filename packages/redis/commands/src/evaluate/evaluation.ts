@@ -42,13 +42,13 @@ import {
   type Keyspace,
   keysOf,
 } from '../command.js';
-import { CommandError, LimitError, NotTriedError } from '../errors.js';
+import { CommandError, execAbort, LimitError, NotTriedError, WATCH_LOST } from '../errors.js';
 import { STEPS_MAX, STEPS_PER_CHECK, STEPS_PER_COMMAND } from '../limits.js';
 import type { ScriptEngine } from '../scripts/script-engine.js';
 import { Speculation } from '../scripts/speculation.js';
 import { commandNamed, resolveCommand, watchCommand } from '../table.js';
 import { runOnAllShards } from './all-shards.js';
-import type { Environment, ShardView } from './environment.js';
+import type { Environment, ShardView, WatchState } from './environment.js';
 import { invalidatedBy, runsWritingScript } from './invalidations.js';
 import { KeyScope } from './key-scope.js';
 import { OverlayKeyspace } from './keyspace.js';
@@ -290,7 +290,14 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     const stepsMin = commands.length * STEPS_PER_COMMAND;
     if (stepsMin > STEPS_MAX) this.#check(stepsMin);
     const resolved = commands.map((args) => this.#resolveQueued(args));
-    if (!watches.every((token) => this.#isUnchanged(token))) return NULL_ARRAY;
+    let isUnknown = false;
+    for (const token of watches) {
+      const state = this.#watchStateOf(token);
+      if (state === 'changed') return NULL_ARRAY;
+      isUnknown ||= state === 'unknown';
+    }
+    // Libraries take a null for proof of a change, for example that a job exists already.
+    if (isUnknown) return errorReply(execAbort(WATCH_LOST));
     const runAll = (isPlain: boolean): Reply => {
       this.isPlain = isPlain;
       return resolved.map((command, at) => this.#runWhole(command, commands[at]!, false));
@@ -346,7 +353,7 @@ export class Evaluation implements CommandContext, KeyspaceUser {
         ? command
         : this.#rejection(command, args, this.#caller.isReadOnly);
     if (error === undefined) return command as Command;
-    throw new LimitError(`EXECABORT Transaction discarded because of: ${error}`);
+    throw new LimitError(execAbort(error));
   }
 
   /**
@@ -373,23 +380,27 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     return !isCancelled(this, key, group, String(entry[0]));
   }
 
-  #isUnchanged(token: Bytes): boolean {
+  #watchStateOf(token: Bytes): WatchState {
     this.#beginCommand(watchCommand);
     const delivery = deliveryOfToken(token);
-    if (delivery !== undefined) return this.#isCurrent(delivery);
+    if (delivery !== undefined) return this.#isCurrent(delivery) ? 'unchanged' : 'changed';
     const space = token.indexOf(' ');
     const stored = token.slice(space + 2);
     this.charge(STEPS_PER_COMMAND);
     // Stop if the watched key is in another shard. Its token could never match here, and the client
     // would retry the aborted transaction forever.
     this.useKey(keyOfStored(stored), databaseOfStored(stored));
-    if (!this.environment.watches.isUnchanged(stored, token.slice(0, space))) return false;
-    if (!this.mayRead(keyOfStored(stored))) return false;
-    if (this.overlay.hasVisibleChange(stored)) return false;
-    // The registry of watched keys can miss an expiry or a flush, so also check that the key exists
-    // exactly if it did at WATCH, and that none of its fields has expired.
+    if (!this.mayRead(keyOfStored(stored))) {
+      const missing = this.#caller.authorizer?.check('read', keyOfStored(stored));
+      throw new LimitError(execAbort(`NOPERM ${missing}`));
+    }
+    const state = this.environment.watches.stateOf(stored, token.slice(0, space));
+    if (this.overlay.hasVisibleChange(stored)) return 'changed';
+    // The registry of watched keys sees neither removals nor expiries that are yet to be reclaimed.
     const value = this.overlay.lookup(stored, false);
-    return !value?.hasExpiredFields && (value === undefined) === (token[space + 1] === '0');
+    const isAlike =
+      !value?.hasExpiredFields && (value === undefined) === (token[space + 1] === '0');
+    return isAlike ? state : 'changed';
   }
 
   call(args: CommandArgs, options: CallOptions, isProtected = false): Reply {

@@ -270,13 +270,16 @@ describe('watches', () => {
     expect(round(server, line, watching(server, 'k'))[1]).toEqual(reply);
   });
 
-  it('abort a transaction after an expiry or a lost registration', () => {
+  it('abort a transaction after an expiry or a change, and fail it after a lost registration', () => {
     const server = serverWith({}, 'SET k 1 PX 5');
     const [expiring, missing] = [watching(server, 'k'), watching(server, 'missing')];
     server.nowMs += 5;
     expect(round(server, expiring, missing)).toEqual([NULL_ARRAY, ['x']]);
-    server.environment = { watches: { isUnchanged: () => false } };
+    server.environment = { watches: { stateOf: () => 'changed' } };
     expect(round(server, missing)).toEqual([NULL_ARRAY]);
+    server.environment = { watches: { stateOf: () => 'unknown' } };
+    const lost = { text: expect.stringMatching(/^EXECABORT .*: TRYAGAIN .* start again/) };
+    expect(round(server, expiring, missing)).toMatchObject([NULL_ARRAY, lost]);
   });
 });
 
@@ -324,7 +327,7 @@ describe('slots', () => {
 
   it('of watched keys must match those of the transaction', () => {
     const server = serverWith({
-      environment: { ...environment, watches: { isUnchanged: () => false } },
+      environment: { ...environment, watches: { stateOf: () => 'changed' } },
     });
     const watching = (key) => ({ ...transaction('SET a 1'), watches: [`stamp 0${key}`] });
     // The request ends there, because the sender repeats the transaction across shards.

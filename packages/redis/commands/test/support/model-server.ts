@@ -155,7 +155,7 @@ export class ModelServer {
       ownsSlot: undefined,
       onSpannedSlots: undefined,
       scripts: undefined,
-      watches: { register: () => 'stamp', isUnchanged: () => true },
+      watches: { register: () => 'stamp', stateOf: () => 'unchanged' },
       backlog: { fillsCache: false },
       wantsEvents: true,
       subscribers: () => 0,

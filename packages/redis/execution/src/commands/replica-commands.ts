@@ -98,7 +98,12 @@ export class ReplicaCommands {
     this.#keyChanges = replica.caching.keyChanges;
     this.#handOffs = new HandOffs(replica);
     this.versions = new ReadVersions(replica);
-    this.watches = new WatchRegistry(replica, this.#keyChanges, context.config.payloadBytesDefault);
+    this.watches = new WatchRegistry(
+      replica,
+      { view: () => replica.store.keyView(0), layout: () => this.#layout() },
+      this.#keyChanges,
+      context.config.payloadBytesDefault,
+    );
     this.waiters = new Waiters({
       nowMs: () => this.nowMs(),
       leads: () => replica.leads,

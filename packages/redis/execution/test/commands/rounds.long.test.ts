@@ -278,14 +278,15 @@ describe('WATCH', () => {
     expect(await write('INCR k', multi(['SET k 9'], tokens))).toEqual([2, 'aborted']);
   });
 
-  it('aborts after a leader change', async () => {
-    const { sim, client, leader, read } = await startCommands();
+  it('sees a change that a new leader has not registered', async () => {
+    const { sim, client, leader, read, write } = await startCommands();
     const [tokens] = await read('WATCH k');
+    await write('SET k 1', 'DEL k');
     leader.crash();
     const next = await sim.waitForLeader(leader);
     await client.read(next, [query('WATCH k')]);
     const response = await client.write(next, [execute(multi(['SET k 2'], tokens))]);
-    expect(repliesOf(response)).toEqual(['aborted']);
+    expect(repliesOf(response)).toEqual([expect.stringMatching(/^EXECABORT .* cannot tell/)]);
   });
 });
 

@@ -203,7 +203,9 @@ describe('a merge', () => {
     await client.run(`DEL ${HIGH}`);
     await merge(sim, first, 2, 1);
     await untilShards(sim, 1);
-    expect(repliesOf(await watcher.write(first, exec))).toEqual(['aborted']);
+    expect(repliesOf(await watcher.write(first, exec))).toEqual([
+      expect.stringMatching(/^EXECABORT .* cannot tell/),
+    ]);
   });
 
   it('is not undone by a node whose meta group still shows the split before it', async () => {

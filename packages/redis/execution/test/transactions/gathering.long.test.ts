@@ -295,6 +295,8 @@ describe('a command on the keys of two shards', () => {
     await write(`SET ${IN_1} x`);
     const transaction = multi([`COPY ${IN_1} {${IN_1}}2 REPLACE`], [token]);
     expect(await run(transaction)).toEqual([1]);
+    const lost = { ...transaction, watches: [`lost ${token.split(' ')[1]}`] };
+    expect(await run(lost)).toMatch(/^EXECABORT .* cannot tell/);
     await write(`SET ${IN_2} changed`);
     expect(await run(transaction)).toBe('aborted');
   });

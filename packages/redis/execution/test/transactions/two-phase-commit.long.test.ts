@@ -170,7 +170,7 @@ describe('a transaction across shards', () => {
 
   it('is aborted by WATCH also if all its keys turn out to be in one shard', async () => {
     const { send, until, values } = await start();
-    const sent = send(multi([`INCR ${IN_2}`], [`gone 0${IN_2}`]));
+    const sent = send(multi([`INCR ${IN_2}`], [`gone 1${IN_2}`]));
     await until(() => sent.response !== undefined);
     expect(decodeCommandResult(sent.response.exceptions[0].result).replies).toEqual(['*-1\r\n']);
     expect(await values()).toEqual([null, null]);

@@ -22,7 +22,7 @@ const environment: Omit<Environment, 'valueBytesMax' | 'view' | 'wallOffsetMs'> 
   ownsSlot: undefined,
   onSpannedSlots: undefined,
   scripts: undefined,
-  watches: { register: () => '', isUnchanged: () => true },
+  watches: { register: () => '', stateOf: () => 'unchanged' },
   backlog: { fillsCache: false },
   wantsEvents: false,
   subscribers: () => 0,

@@ -5,13 +5,13 @@ import {
   type CommandArgs,
   decodeReply,
   detached,
+  errorTextOf,
   isArrayReply,
-  NULL_ARRAY,
   OK_REPLY,
   parseReply,
   type Reply,
 } from '@cashe/codec';
-import { CommandError } from '@cashe/commands';
+import { CommandError, execAbort } from '@cashe/commands';
 import { type Later, timingOf } from '../client.js';
 import type { Connection } from '../connection.js';
 import { encodeError, tooLarge } from '../error-replies.js';
@@ -87,9 +87,8 @@ function watch(client: Connection, args: CommandArgs): Later {
       if (!isArrayReply(tokens) || isFull) {
         // WATCH failed, but the client may already have pipelined MULTI and EXEC. Make that EXEC
         // fail, so that the transaction does not run with its keys unwatched.
-        watches.isBroken = true;
-        const error = encodeError(tooLarge('set of watched keys', port));
-        responder.replyEncoded(isArrayReply(tokens) ? error : reply);
+        watches.error = errorTextOf(tokens) ?? tooLarge('set of watched keys', port);
+        responder.replyEncoded(encodeError(watches.error));
         return;
       }
       for (const [at, token] of tokens.entries()) {
@@ -107,10 +106,10 @@ function exec(client: Connection): Reply | Later {
   const { unit, locals, selected } = transaction;
   if (unit === undefined) {
     const { abortReason } = transaction;
-    const cause = abortReason === undefined ? ' previous errors.' : `: ${abortReason}`;
-    throw new CommandError(`EXECABORT Transaction discarded because of${cause}`);
+    if (abortReason !== undefined) throw new CommandError(execAbort(abortReason));
+    throw new CommandError('EXECABORT Transaction discarded because of previous errors.');
   }
-  if (watches?.isBroken) return NULL_ARRAY;
+  if (watches?.error !== undefined) throw new CommandError(execAbort(watches.error));
   if (watches !== undefined) unit.watch(watches.tokens, watches.firstKey);
   return (responder) => {
     const { tracking } = client;

@@ -194,7 +194,12 @@ describe('a transaction', () => {
     const client = await start();
     const replies = client.pipeline('WATCH a', 'MULTI', 'SET a 1', 'EXEC');
     (await leader.next()).fail('DEADLINE_EXCEEDED', 'notCommitted');
-    expect(await replies).toEqual([expect.stringMatching(/^-TRYAGAIN/), '+OK', '+QUEUED', null]);
+    expect(await replies).toEqual([
+      '-TRYAGAIN scripted',
+      '+OK',
+      '+QUEUED',
+      '-EXECABORT Transaction discarded because of: TRYAGAIN scripted',
+    ]);
   });
 });
 

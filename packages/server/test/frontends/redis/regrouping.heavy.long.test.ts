@@ -135,7 +135,9 @@ it('blocked clients follow a key, and WATCH notices a write in its other shard',
   ]);
   await client.pipeline(`SET {${moving}}watched 1`, `DEL {${moving}}watched`);
   await regroup('none');
-  expect((await watching.pipeline('MULTI', `INCR ${moving}`, 'EXEC')).at(-1)).toBeNull();
+  expect((await watching.pipeline('MULTI', `INCR ${moving}`, 'EXEC')).at(-1)).toMatch(
+    /^-EXECABORT .* cannot tell/,
+  );
 });
 
 it('a clear removes the regrouped keys that were there at its start, and no others', async () => {

@@ -72,12 +72,12 @@ it('leaves the error that a script has returned', async () => {
   expect(await replies).toEqual(['-TRYAGAIN mine', 1]);
 });
 
-it.each([['INCR a'], ['CLIENT ID']])('a shed EXEC with a WATCH and %s is null', async (queued) => {
+it.each([['INCR a'], ['CLIENT ID']])('a shed EXEC with a WATCH and %s fails', async (queued) => {
   const client = await start();
   const replies = client.pipeline('WATCH a', 'MULTI', 'INCR a', queued, 'EXEC');
   (await leader.next()).response(['*1\r\n$5\r\ntoken\r\n']);
   await shed();
-  expect((await replies).at(-1)).toBeNull();
+  expect((await replies).at(-1)).toMatch(/^-EXECABORT .*: TRYAGAIN scripted$/);
 });
 
 it('rejects the writes that follow an upload over the quota in its pipeline', async () => {

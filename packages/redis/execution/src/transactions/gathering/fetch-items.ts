@@ -12,7 +12,7 @@ import {
   type StoredValue,
   valueTypes,
 } from '@cashe/codec';
-import type { ScriptEngine } from '@cashe/commands';
+import type { ScriptEngine, WatchState } from '@cashe/commands';
 import { bytesOf, countOf, listOf, malformed } from '../message-fields.js';
 import type { LocalShard } from '../span-role.js';
 
@@ -61,12 +61,15 @@ const PAGE_KEYS_MAX = 8192;
 /** The memory of a decoded item in addition to its bytes. */
 const ITEM_BYTES = 24;
 
+/** Indexed by the result of the item `watch`. */
+export const WATCH_STATES: readonly WatchState[] = ['changed', 'unchanged', 'unknown'];
+
 interface FrozenShard extends LocalShard {
   /** The shard's cluster time minus the coordinator's. */
   readonly clockLeadMs: number;
   readonly keyEpoch: number;
   readonly scripts: ScriptEngine | undefined;
-  isUnchanged(key: Bytes, stamp: Bytes): boolean;
+  watchStateOf(key: Bytes, stamp: Bytes): WatchState;
 }
 
 /** Serves at least one item. Throws a CodecError if one is malformed. */
@@ -106,7 +109,7 @@ function serveItem(kind: Bytes, [first, ...rest]: Reply[], shard: FrozenShard): 
   const name = bytesOf(first);
   if (kind === 'key') return describe(name, shard);
   if (kind === 'script') return shard.scripts?.sourceOf?.(name) ?? null;
-  if (kind === 'watch') return shard.isUnchanged(name, bytesOf(rest[0])) ? 1 : 0;
+  if (kind === 'watch') return WATCH_STATES.indexOf(shard.watchStateOf(name, bytesOf(rest[0])));
   if (kind === 'scan') return scan(view, name, rest.map(countOf));
   const value = view.lookup(name, false);
   if (kind === 'bytes' && value?.type === 'string') {

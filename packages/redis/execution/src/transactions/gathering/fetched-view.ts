@@ -21,11 +21,12 @@ import {
   textOfBinary,
   valueTypes,
 } from '@cashe/codec';
+import type { WatchState } from '@cashe/commands';
 import { ANY_SLOT, type SlotOwners } from '../division.js';
 import { bytesOf, countOf, listOf, malformed } from '../message-fields.js';
 import type { LocalShard, SpanCallbacks } from '../span-role.js';
 import { EditedElements } from './edited-elements.js';
-import { END_BYTES, NOT_OWNED } from './fetch-items.js';
+import { END_BYTES, NOT_OWNED, WATCH_STATES } from './fetch-items.js';
 import { type ElementSource, FetchedElements } from './fetched-elements.js';
 import { FetchedScans } from './fetched-scans.js';
 import { FetchedShard } from './fetched-shard.js';
@@ -94,7 +95,7 @@ export class FetchedView implements KeyView {
   readonly #keys = new Map<Bytes, FetchedKey>();
   /** The keys that a shard has said are not its own, each after the shard's number. */
   readonly #refused = new Set<string>();
-  readonly #watches = new Map<string, boolean>();
+  readonly #watches = new Map<string, WatchState>();
   readonly #sizes = new Map<number, readonly number[]>();
   /** The shards that together own all slots, once that is known. */
   #allGroups: readonly number[] | undefined;
@@ -206,17 +207,17 @@ export class FetchedView implements KeyView {
     return new PassValue(value, expireAtMs, clockLeadMs + this.clock.lagOf(group, 'field'));
   }
 
-  isUnchanged(key: Bytes, stamp: Bytes): boolean {
+  watchStateOf(key: Bytes, stamp: Bytes): WatchState {
     this.#find(key);
     const group = this.#keys.get(key)?.group ?? this.#routeOf(key);
     const name = `${group} ${stamp} ${key}`;
     const known = this.#watches.get(name);
     if (known === undefined && this.#use(group)) {
       this.#fetches.want(group, ['watch', key, stamp], 0, (result) => {
-        this.#watches.set(name, result === 1);
+        this.#watches.set(name, WATCH_STATES[Number(result)] ?? 'unknown');
       });
     }
-    return known ?? true;
+    return known ?? 'unchanged';
   }
 
   size(database: number): number {

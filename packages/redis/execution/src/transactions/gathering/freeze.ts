@@ -165,7 +165,7 @@ export class Freeze implements LocalReplica {
         clockLeadMs: state.clusterTimeMs - timeMs,
         keyEpoch: store.slots.keys.epochOf(this.#replica.group),
         scripts: this.#context.commands.scripts,
-        isUnchanged: (key, stamp) => commands.watches.isUnchanged(key, stamp),
+        watchStateOf: (key, stamp) => commands.watches.stateOf(key, stamp),
       }),
     );
     const flag = store.slots.keys.isHandingOver ? 1 : 0;

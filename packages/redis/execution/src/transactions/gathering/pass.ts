@@ -130,7 +130,7 @@ export class Pass {
       ownsSlot: (slot) => view.footprint.slots.add(slot).size > 0,
       watches: {
         register: () => 'stale',
-        isUnchanged: (key, stamp) => view.isUnchanged(key, stamp),
+        stateOf: (key, stamp) => view.watchStateOf(key, stamp),
       },
       loads: { hasLoads: true, written: (key) => view.name(key) },
       random: () => (this.#current!.randoms[this.#drawn++] ??= ports.random()),
