@@ -338,7 +338,7 @@ limits:
   # CASHE_LIMITS_CONNECTION_IDLE_MS: a connection without calls is closed after this time.
   connection_idle_ms: 300000
   # CASHE_LIMITS_CALL_DEADLINE_MS: default deadline of a call.
-  call_deadline_ms: 5000
+  call_deadline_ms: 4000
   # CASHE_LIMITS_CALL_DEADLINE_MS_MAX: maximum deadline of a call; longer deadlines are shortened
   # to this.
   call_deadline_ms_max: 60000

@@ -39,6 +39,11 @@ export interface RequestDispatch {
   runOps(core: Core, ops: readonly Op[], options: OpRunOptions): Promise<readonly SettledOp[]>;
   /** Whether the client's input may have waited through a hang. True once per client and hang. */
   takeHang(client: object): boolean;
+  /**
+   * After a hang, the proxy sessions send nothing while `isInDoubt` returns true, so that the
+   * frontend can abort the writes of clients that have left. Returns a function that removes it.
+   */
+  checkWritersAfterHang(isInDoubt: () => boolean): () => void;
   /** Resolves once the input that waits in the sockets has been delivered, after 50 ms or more. */
   pollSockets(): Promise<void>;
   /** Runs a callback, and logs its exception instead of letting it stop the node. */

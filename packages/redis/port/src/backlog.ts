@@ -1,7 +1,7 @@
 /**
- * The input that waited in a connection while the node hung. A client that has left has probably
- * sent those commands to another node, and newer ones too, so they must not run. The end of the
- * connection lies behind all of its input, so the node reads on before it parses any.
+ * The commands that waited in a connection while the node hung, read or not. A client that has left
+ * has probably sent them to another node, and newer ones too, so they must not run. The end of the
+ * connection lies behind all of its input, so the node reads on before it runs any.
  */
 
 /** A smaller backlog has not filled the receive buffer, so nothing is queued behind it. */

@@ -79,6 +79,7 @@ export interface Client {
   readonly libraryVersion: Bytes;
   readonly activeMs: number;
   readonly clusterMap: ClusterMap | undefined;
+  readonly isOnSentinelPort: boolean;
   /** Set by READONLY, which cluster clients send to replicas. */
   readonly isReadOnly: boolean;
   readonly origin: Origin;

@@ -124,8 +124,10 @@ export class Connection implements Client, PipelineOwner {
   /** Whether the latest data command did so. A SCRIPT LOAD that follows is for that command. */
   #releasesCeleryLock = false;
   #hasInputEnded = false;
-  /** Set while parsing waits after a hang of the node. */
+  /** Set while all commands wait after a hang of the node. */
   #backlog: Backlog | undefined;
+  /** The client has left during a hang, so none of its commands may start or be sent again. */
+  #isDeserted = false;
   /** Stays true after RESET, because the replies to earlier commands may still be unsent. */
   #wasAuthenticated = false;
   #chargedBytes = 0;
@@ -177,6 +179,10 @@ export class Connection implements Client, PipelineOwner {
 
   get isAuthenticated(): boolean {
     return !this.port.needsAuthentication || this.origin.principal !== ANONYMOUS;
+  }
+
+  get isOnSentinelPort(): boolean {
+    return this.port.modeAt(this.socket.localPort) === 'sentinel';
   }
 
   get isClosed(): boolean {
@@ -382,13 +388,14 @@ export class Connection implements Client, PipelineOwner {
     try {
       while (this.#mustRunAgain) {
         this.#mustRunAgain = false;
-        this.#writeDue();
-        if (this.#hasHungUp) this.pipeline.dropUnsent();
-        const isStarved = this.#parse();
+        const isHeld = this.#holdsAfterHang();
+        if (!isHeld) this.#writeDue();
+        if (this.#hasHungUp || this.#isDeserted) this.pipeline.dropUnsent();
+        const isStarved = !isHeld && this.#parse();
         if (isAfterInput && this.#output.isDeferrable) this.port.deferredWrites.add(this.#flush);
         else this.#output.flush();
         const mustWait = this.#output.isFull || this.#output.isWaiting;
-        if (!mustWait || this.#state === 'closed') this.pipeline.send();
+        if (!isHeld && (!mustWait || this.#state === 'closed')) this.pipeline.send();
         if (this.#state !== 'closed') this.#settle(isStarved);
       }
     } catch (error) {
@@ -411,6 +418,21 @@ export class Connection implements Client, PipelineOwner {
     this.#run(true);
   }
 
+  /** Whether a write is in flight whose client may have left during a hang. Starts to find out. */
+  hasWriteInDoubt(): boolean {
+    if (!this.pipeline.hasWrites || !this.hasRequestInFlight) return false;
+    this.resume();
+    return this.#backlog !== undefined;
+  }
+
+  #holdsAfterHang(): boolean {
+    if (this.#backlog !== undefined) return true;
+    if (this.#parser.isIdle && this.pipeline.length === 0 && this.#held === undefined) return false;
+    if (this.#isDeserted || !this.port.dispatcher.takeHang(this)) return false;
+    this.#holdBacklog();
+    return true;
+  }
+
   #holdBacklog(): void {
     this.#backlog = new Backlog({
       unparsedBytes: () => this.#parser.heldBytes,
@@ -420,12 +442,23 @@ export class Connection implements Client, PipelineOwner {
     });
     void this.#backlog.isAwaited().then(
       this.guarded((isAwaited) => {
+        if (!isAwaited) this.#desert();
         this.#backlog = undefined;
-        if (isAwaited || this.isClosing) return this.resume();
-        this.#appendError(encodeError(ABANDONED));
-        this.close();
+        this.resume();
       }),
     );
+  }
+
+  #desert(): void {
+    const { hasMoreCommands, pendingCount, pipeline } = this;
+    this.#isDeserted = true;
+    pipeline.dropUnsent();
+    // A client that has only closed its sending side still reads this.
+    if (hasMoreCommands || pipeline.length < pendingCount) {
+      this.#appendError(encodeError(ABANDONED));
+    }
+    this.close();
+    pipeline.abort('this node hung, and the client has left');
   }
 
   #schedule(): void {
@@ -459,10 +492,6 @@ export class Connection implements Client, PipelineOwner {
     const { pipeline, port } = this;
     const parser = this.#parser;
     const { pendingCommandsMax, pendingBytesMax } = port.limits;
-    if (this.#backlog === undefined && !parser.isIdle && port.dispatcher.takeHang(this)) {
-      this.#holdBacklog();
-    }
-    if (this.#backlog !== undefined) return false;
     while (!this.#isWaiting && this.#acceptsCommands && !this.#output.isFull) {
       if (this.#work > WORK_MAX) {
         this.#schedule();
@@ -545,7 +574,7 @@ export class Connection implements Client, PipelineOwner {
   /** Whether the command gets LOADING while its client must wait for this node. */
   #turnsAway({ command, local }: Route<Connection>): boolean {
     if (local?.name === 'ping') {
-      return this.subscriptions === 0 && this.port.modeAt(this.socket.localPort) !== 'sentinel';
+      return this.subscriptions === 0 && !this.isOnSentinelPort;
     }
     // RQ resumes its work without a PING. redis-py reports LOADING as a connection error.
     const usesData = (command !== undefined && local === undefined) || local?.name === 'watch';
@@ -604,6 +633,7 @@ export class Connection implements Client, PipelineOwner {
     const isHousekeeping = this.#releasesCeleryLock && this.lastCommand === 'script';
     const run: DeferredCommand['run'] = (done) => {
       if (this.#hasHungUp) return done('');
+      if (this.#isDeserted && mayPublish) return done(encodeError(ABANDONED));
       start((reply) => {
         if (!this.#count(reply, statistics) || isMuted) return done(reply);
         const isFollowed = pipeline.length > 1 || this.hasMoreCommands;
@@ -784,6 +814,7 @@ export class Connection implements Client, PipelineOwner {
     this.#chargedBytes = 0;
     this.port.dispatcher.largeInputs.release(this);
     this.runCloseHooks();
+    if (this.#holdsAfterHang()) this.#desert();
     this.pipeline.dropUnsent();
     if (this.pipeline.due.isReady) this.resume();
   }

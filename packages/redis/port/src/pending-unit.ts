@@ -96,6 +96,8 @@ export class PendingUnit implements CommandUnit {
   needsDriver = false;
   /** A request ended before this unit. A read-only unit is then resent without later writes. */
   wasSkipped = false;
+  /** When the connection last received input before it queued the unit. */
+  arrivedMs = 0;
   /** Set once the unit has been the first of a request. Retries keep the same deadline. */
   deadline: Deadline | undefined = undefined;
   /** The unit is in a request in flight. */

@@ -38,10 +38,15 @@ import { AcrossLimit } from './across-limit.js';
 import { DueReplies } from './due-replies.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
 import { Lanes } from './lanes.js';
-import { nextRequest, type Request } from './next-request.js';
+import { nextRequest, type Request, shardOf } from './next-request.js';
 import { type DeferredCommand, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
-import { malformedResult, type RequestListener, RequestSender } from './request-sender.js';
+import {
+  malformedResult,
+  type RequestListener,
+  RequestSender,
+  timedOut,
+} from './request-sender.js';
 import { isRejected, RESEND_DELAY_MS, replaceUnsafeErrors, takeResend } from './resends.js';
 
 /** Reads are repeated later if more replies than this would wait for those of other lanes. */
@@ -52,8 +57,6 @@ const CLOSED: Bytes = encodeError('ERR the connection is closed');
 
 export class Pipeline implements RequestListener {
   usesScripts = false;
-  /** Whether the connection has ever sent a data command. */
-  isUsed = false;
   /** Set while the connection's large replies cannot be predicted from a stale replica. */
   needsExactDryRuns = false;
   readonly due: DueReplies;
@@ -128,6 +131,7 @@ export class Pipeline implements RequestListener {
 
   add(unit: PendingUnit): void {
     unit.database = this.#owner.database;
+    unit.arrivedMs = this.#owner.activeMs;
     unit.isMuted ||= this.#owner.isMuted;
     // The unit's messages must not overtake those that this node has yet to publish.
     unit.waitsForEarlier = unit.mayPublish && !this.publishesViaLeader && this.#publishCount > 0;
@@ -137,7 +141,6 @@ export class Pipeline implements RequestListener {
     if (unit.isTransaction) this.#joinReplies(unit);
     this.#units = pushed(this.#units, unit);
     if (unit.mayPublish) this.#leaderPublishCount += 1;
-    this.isUsed = true;
     this.usesScripts ||= unit.isScripting;
     this.#counted(unit, 1);
   }
@@ -203,10 +206,10 @@ export class Pipeline implements RequestListener {
     this.failUnsent(CLOSED);
   }
 
-  failUnsent(error: Bytes): void {
+  failUnsent(error: Bytes, matches?: (unit: PendingUnit) => boolean): void {
     const units = this.#units;
     for (const unit of units) {
-      if (unit.isSent || unit.reply !== undefined) continue;
+      if (unit.isSent || unit.reply !== undefined || matches?.(unit) === false) continue;
       unit.hasFailed = true;
       this.#keep(unit, error);
     }
@@ -313,7 +316,25 @@ export class Pipeline implements RequestListener {
     }
     for (const unit of units) unit.hasFailed = true;
     const errors = units.map((unit) => encodeError(failureText(failure, !unit.isReadOnly)));
+    if (failure.code === 'DEADLINE_EXCEEDED' || failure.code === 'UNKNOWN_OUTCOME') {
+      this.#failWaitingBehind(request);
+    }
     this.#end(request, errors, failure.code);
+  }
+
+  /**
+   * Fails the units that have waited for the same shards through most of the request's time. With
+   * a deadline of their own, they would get their error after the client has resent its pipeline.
+   */
+  #failWaitingBehind({ deadlineMs, startedMs, units }: RequestSender): void {
+    const owner = this.#owner;
+    const latestMs = owner.port.dispatcher.calls.deadlineClockMs() - (deadlineMs - startedMs) / 2;
+    if (startedMs > latestMs) return;
+    const shards = new Set(units.map((unit) => shardOf(unit, owner)));
+    this.failUnsent(
+      encodeError(failureText(timedOut, false)),
+      (unit) => unit.arrivedMs <= latestMs && shards.has(shardOf(unit, owner)),
+    );
   }
 
   #resend(request: RequestSender, failure: CallFailure): void {

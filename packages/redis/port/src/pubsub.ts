@@ -39,6 +39,9 @@ const NOUNS: Record<SubscriptionKind, string> = {
 const SHARED_BYTES_MIN = 32 * 1024;
 const EMPTY_BULK: Bytes = encodeReply('', 2);
 
+/** A Sentinel has no channels but those of its events, so on its port `*` stands for this. */
+const SENTINEL_EVENTS = '[+]switch-master';
+
 type SharedBulks = WeakMap<ChannelMessage, SharedBulk>;
 
 const HELP: readonly string[] = [
@@ -116,7 +119,10 @@ class ClientSubscriber implements Subscriber, ShardChannels {
       published.message.length >= SHARED_BYTES_MIN && !this.#confirmations.holdsMessages;
     const message = isShared ? '' : published.message;
     const type = `${LETTERS[kind]}message`;
-    const items = kind === 'pattern' ? [type, name, channel, message] : [type, channel, message];
+    const items =
+      kind === 'pattern'
+        ? [type, this.#shown(kind, name), channel, message]
+        : [type, channel, message];
     const push = this.#encode(items);
     if (isShared) this.#client.push(push.slice(0, -EMPTY_BULK.length), this.#bulkOf(published));
     else if (!this.#confirmations.push(push)) {
@@ -130,8 +136,19 @@ class ClientSubscriber implements Subscriber, ShardChannels {
     return bulk;
   }
 
-  subscribe(kind: SubscriptionKind, names: readonly Bytes[]): Later {
+  #meant(kind: SubscriptionKind, names: readonly Bytes[]): readonly Bytes[] {
+    if (kind !== 'pattern' || !this.#client.isOnSentinelPort) return names;
+    return names.map((name) => (name === '*' ? SENTINEL_EVENTS : name));
+  }
+
+  #shown(kind: SubscriptionKind, name: Bytes): Bytes {
+    const isAll = kind === 'pattern' && name === SENTINEL_EVENTS && this.#client.isOnSentinelPort;
+    return isAll ? '*' : name;
+  }
+
+  subscribe(kind: SubscriptionKind, given: readonly Bytes[]): Later {
     const pubsub = this.#pubsub;
+    const names = this.#meant(kind, given);
     if (this.#client.subscriptions === 0) this.origin = this.#client.origin;
     if (this.origin.principal !== this.#client.origin.principal) {
       throw new CommandError('ERR the connection has subscriptions of another user: unsubscribe');
@@ -142,7 +159,11 @@ class ClientSubscriber implements Subscriber, ShardChannels {
     let replies = '';
     for (const name of names) {
       if (!known.has(name)) added.add(name);
-      replies += this.#encode([`${LETTERS[kind]}subscribe`, name, before + added.size]);
+      replies += this.#encode([
+        `${LETTERS[kind]}subscribe`,
+        this.#shown(kind, name),
+        before + added.size,
+      ]);
     }
     const error = pubsub.subscribe(this, kind, names);
     // Clients do not repeat a rejected subscription, but they do after a lost connection.
@@ -165,11 +186,12 @@ class ClientSubscriber implements Subscriber, ShardChannels {
 
   remove(kind: SubscriptionKind, given: readonly Bytes[]): Bytes {
     const type = `${LETTERS[kind]}unsubscribe`;
-    const names = given.length > 0 ? given : [...this.#pubsub.namesOf(this, kind)];
+    const names =
+      given.length > 0 ? this.#meant(kind, given) : [...this.#pubsub.namesOf(this, kind)];
     let replies = names.length === 0 ? this.#encode([type, null, this.#countFor(kind)]) : '';
     for (const name of names) {
       this.#pubsub.unsubscribe(this, kind, name);
-      replies += this.#encode([type, name, this.#countFor(kind)]);
+      replies += this.#encode([type, this.#shown(kind, name), this.#countFor(kind)]);
     }
     this.#updateMode();
     return replies;

@@ -86,6 +86,9 @@ export class RedisServer {
     const stops = [
       dispatcher.calls.onTopology(refresh),
       dispatcher.calls.onServing(refresh),
+      dispatcher.checkWritersAfterHang(
+        () => [...connections].filter((one) => one.hasWriteInDoubt()).length > 0,
+      ),
       () => this.#isolation.close(),
       dispatcher.calls.onPaused((pause) => this.#port.slowLog.addPause(pause)),
     ];

@@ -67,7 +67,7 @@ export interface RequestListener {
 const OP_MARGIN_BYTES = 4096;
 const SEED_MAX = 2 ** 47;
 const none: readonly never[] = Object.freeze([]);
-const timedOut: CallFailure = {
+export const timedOut: CallFailure = {
   code: 'DEADLINE_EXCEEDED',
   outcome: 'notCommitted',
   message: 'the command could not be run before its deadline',
@@ -104,6 +104,8 @@ export class RequestSender implements Caller, Request {
   #call: OpCall | undefined;
   #isReadingLocally = false;
   #cancels: (() => void)[] | undefined;
+  /** Set once the request is aborted. It then starts no further step. */
+  #aborted: CallFailure | undefined;
 
   constructor({ lane, to, units }: Request, owner: PipelineOwner, listener: RequestListener) {
     this.units = units;
@@ -135,7 +137,8 @@ export class RequestSender implements Caller, Request {
 
   #start(): void {
     const { to, units } = this;
-    if (to === 'driver') this.#await(() => this.#drive(units[0]!));
+    if (this.#aborted !== undefined) this.#fail(this.#aborted);
+    else if (to === 'driver') this.#await(() => this.#drive(units[0]!));
     else if (!this.isQuery) this.#write();
     else if (to === 'shards') this.#await(() => this.#readAll(units));
     else this.#readLocally(units);
@@ -207,10 +210,10 @@ export class RequestSender implements Caller, Request {
 
   /** Stops waiting for the request in flight, which fails. */
   abort(reason: string): void {
+    this.#aborted = { code: 'ABORTED', outcome: 'notCommitted', message: reason };
     if (this.#call !== undefined) this.#core?.abort(this.#call, reason);
     for (const cancel of this.#cancels ?? []) cancel();
-    if (!this.#isReadingLocally) return;
-    this.#fail({ code: 'ABORTED', outcome: 'notCommitted', message: reason });
+    if (this.#isReadingLocally) this.#fail(this.#aborted);
   }
 
   #failIfLate(): boolean {
@@ -324,7 +327,7 @@ export class RequestSender implements Caller, Request {
     const { deadlineMs } = this;
     const { dispatcher } = this.#port;
     const onCancelled = (cancel: () => void): void => void this.#cancels?.push(cancel);
-    while (dispatcher.calls.deadlineClockMs() <= deadlineMs) {
+    while (this.#aborted === undefined && dispatcher.calls.deadlineClockMs() <= deadlineMs) {
       const core = dispatcher.core(this.#owner.origin.principal, op.kind === 'query');
       if (core.hasRoom(op.value.length + omittedBytesOf(op.value, op.request) + OP_MARGIN_BYTES)) {
         const options = { deadlineMs, isStale: false, onCancelled };
@@ -332,7 +335,7 @@ export class RequestSender implements Caller, Request {
       }
       await new Promise((resolve) => core.onceRoom(deadlineMs, resolve));
     }
-    throw new CallError(timedOut);
+    throw new CallError(this.#aborted ?? timedOut);
   }
 
   #scopeOf(unit: PendingUnit): Bytes | undefined {

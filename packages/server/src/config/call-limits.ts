@@ -10,7 +10,10 @@ export interface CallLimits {
    * with RESOURCE_EXHAUSTED.
    */
   readonly ownSessionPrincipalsMax: number;
-  /** Default deadline of key operations and cluster queries. */
+  /**
+   * Default deadline of key operations and cluster queries. Its error must arrive before redis-py
+   * and go-redis resend a command, which they do after 5 s.
+   */
   readonly callDeadlineMs: number;
   /** Upper limit on the deadline of key operations. */
   readonly callDeadlineMsMax: number;
@@ -28,7 +31,7 @@ export interface CallLimits {
 export const defaultCallLimits: CallLimits = {
   unaryCallsMax: 10_000,
   ownSessionPrincipalsMax: 1024,
-  callDeadlineMs: 5_000,
+  callDeadlineMs: 4_000,
   callDeadlineMsMax: 60_000,
   adminDeadlineMs: 30_000,
   adminDeadlineMsMax: 600_000,

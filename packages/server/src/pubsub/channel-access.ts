@@ -22,12 +22,30 @@ function textOf(name: Bytes): string {
   return textOfBinary(name) ?? Buffer.from(name, 'latin1').toString('utf8');
 }
 
+/** The events that Sentinel clients subscribe to. Lettuce needs the most. */
+const SENTINEL_TOPICS: ReadonlySet<Bytes> = new Set([
+  ...['sdown', 'odown'].flatMap((state) => [`+${state}`, `-${state}`, `[-+]${state}`]),
+  'switch-master',
+  '+switch-master',
+  '[+]switch-master',
+  '+reset-master',
+  '+elected-leader',
+  '+role-change',
+  '+convert-to-slave',
+  '+slave',
+  '+slave-reconf-done',
+  '+sentinel',
+  'fix-slave-config',
+  'failover-end',
+  'failover-end-for-timeout',
+]);
+
 /**
  * Whether a channel or pattern covers only Sentinel's events. Every client may subscribe to those,
  * as it may send SENTINEL. Sentinel clients do so by themselves, and fail if they are denied.
  */
 export function isSentinelTopic(name: Bytes): boolean {
-  return /^(\+?switch-master|([-+]|\[-\+])[so]down|\+(slave(-reconf-done)?|sentinel))$/.test(name);
+  return SENTINEL_TOPICS.has(name);
 }
 
 export class ChannelAccess {

@@ -17,7 +17,7 @@ def connect():
         startup_nodes = [ClusterNode(*node) for node in nodes]
         return redis.RedisCluster(startup_nodes=startup_nodes, client_name=name)
     sentinel = redis.Sentinel(nodes, socket_timeout=3)
-    return sentinel.master_for('jobs', socket_timeout=3, client_name=name)
+    return sentinel.master_for('jobs', socket_timeout=5, client_name=name)
 
 
 shared = None

@@ -77,6 +77,11 @@ export interface Core {
   /** Stops waiting for a call. A write that is already in a batch may still take effect. */
   abort(call: OpCall, reason: string): void;
   /**
+   * Makes sure that no write which has been aborted or has timed out is sent again. A batch cannot
+   * change, so the other writes in it fail too, as do those in the session's earlier batches.
+   */
+  dropAbandonedWrites(reason: string): void;
+  /**
    * Sends one long poll of a blocked command to the group that owns `routingKey`, and returns that
    * group. It is not retried. `done` is called once, possibly synchronously.
    */
@@ -304,6 +309,10 @@ class ClientCore implements Core {
         : { code: 'ABORTED', message: reason, outcome: 'notCommitted' },
     );
     for (const part of this.#readParts.get(call) ?? []) this.abort(part, reason);
+  }
+
+  dropAbandonedWrites(reason: string): void {
+    for (const lane of this.#lanes.all) lane.writes.dropAbandoned(reason);
   }
 
   failsFast(key: string): boolean {

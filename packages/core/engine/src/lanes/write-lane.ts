@@ -467,7 +467,10 @@ export class WriteLane implements TransmissionOwner {
       changed = true;
       this.#expire(batch, nowMs);
     }
-    if (!changed) return;
+    if (changed) this.#dropGivenUp();
+  }
+
+  #dropGivenUp(): void {
     this.#carried = this.#carried.filter(({ state }) => state === 'live');
     this.#session?.advance();
     this.#settleEvicted();
@@ -535,6 +538,16 @@ export class WriteLane implements TransmissionOwner {
     );
   }
 
+  /** See `Core.dropAbandonedWrites`. The session can skip only its oldest batches. */
+  dropAbandoned(reason: string): void {
+    const outstanding = this.#session?.outstanding ?? [];
+    const oldest = outstanding.slice(0, outstanding.findLastIndex(hasAbandonedCall) + 1);
+    for (const batch of [...this.#carried.filter(hasAbandonedCall), ...oldest]) {
+      if (batch.state === 'live') this.#giveUp(batch, 'UNAVAILABLE', reason);
+    }
+    this.#dropGivenUp();
+  }
+
   /** Fails all calls. Writes that were sent and not rejected may still take effect. */
   failAll(code: CasheErrorCode, message: string): void {
     this.#pause.end();
@@ -559,6 +572,10 @@ export class WriteLane implements TransmissionOwner {
   #wake(): void {
     this.#context.wake(this.#group);
   }
+}
+
+function hasAbandonedCall({ calls, state }: NumberedBatch): boolean {
+  return (state === 'live' || state === 'abandoned') && calls.some(({ isSettled }) => isSettled);
 }
 
 function withReason(message: string, reason: string): string {

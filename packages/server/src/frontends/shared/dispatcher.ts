@@ -141,6 +141,8 @@ interface DispatcherOptions {
   readonly makeRoom?: ((bytes: number) => void) | undefined;
   /** The I/O threads, if the node has any. */
   readonly io?: { pollSockets(): Promise<void> } | undefined;
+  /** Pass it if the proxy sessions use it too. */
+  readonly stalls?: Stalls;
   readonly ignoreIdempotencyKeys?: 'none' | 'rest' | 'all' | undefined;
   readonly log?: Logger | undefined;
   readonly reporters?: Reporters | undefined;
@@ -170,17 +172,14 @@ export class Dispatcher implements RequestDispatch {
   readonly #node: CallNode;
   readonly #quotas: Quotas;
   readonly #open = new OpenCalls();
-  /** A shorter stall leaves a client three quarters of the keys' TTL for its retries. */
-  readonly #stalls = new Stalls(
-    () => this.#options.limits.idempotencyTtlMs / 4,
-    () => this.pollSockets(),
-  );
+  readonly #stalls: Stalls;
   #openRemovals = 0;
   #blocking: BlockingCommands | undefined;
   #idleListener: (() => void) | undefined;
 
   constructor(options: DispatcherOptions) {
     this.#options = options;
+    this.#stalls = options.stalls ?? stallsOf(options);
     this.calls = options.calls;
     this.authenticator = options.authenticator;
     this.load = options.load;
@@ -338,9 +337,12 @@ export class Dispatcher implements RequestDispatch {
     }
   }
 
-  async pollSockets(): Promise<void> {
-    await this.#options.io?.pollSockets();
-    await pollSockets();
+  pollSockets(): Promise<void> {
+    return pollAllSockets(this.#options);
+  }
+
+  checkWritersAfterHang(isInDoubt: () => boolean): () => void {
+    return this.#stalls.checkWritersAfterHang(isInDoubt);
   }
 
   takeHang(client: object): boolean {
@@ -613,8 +615,22 @@ interface NodeDispatcherOptions extends Omit<DispatcherOptions, 'sessions' | 'lo
 export function createDispatcher(options: NodeDispatcherOptions): Dispatcher {
   const { calls, limits, reporters: rejections } = options;
   const load = new Quotas('opBytes', () => limits.totalBytesMax);
-  const sessions = createProxySessions({ calls, limits, load, rejections });
-  return new Dispatcher({ ...options, load, sessions });
+  const stalls = stallsOf(options);
+  const sessions = createProxySessions({ calls, limits, load, rejections, stalls });
+  return new Dispatcher({ ...options, load, sessions, stalls });
+}
+
+async function pollAllSockets({ io }: Pick<DispatcherOptions, 'io'>): Promise<void> {
+  await io?.pollSockets();
+  await pollSockets();
+}
+
+/** A shorter stall leaves a client three quarters of the keys' TTL for its retries. */
+function stallsOf(options: Pick<DispatcherOptions, 'io' | 'limits'>): Stalls {
+  return new Stalls(
+    () => options.limits.idempotencyTtlMs / 4,
+    () => pollAllSockets(options),
+  );
 }
 
 /** The part of the budget for unsent responses that the values of one large response may take. */

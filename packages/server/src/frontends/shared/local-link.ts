@@ -10,8 +10,11 @@ import type { CasheErrorCode } from '@cashe/engine/api';
 import type { CallFailure } from '@cashe/engine/handlers';
 import type { DataCalls } from '@cashe/host';
 import { type SessionSink, SessionStream, type SessionStreamOptions } from './session-stream.js';
+import type { Stalls } from './stalls.js';
 
-type LocalConnectorOptions = Omit<SessionStreamOptions, 'onClosed' | 'sink'>;
+interface LocalConnectorOptions extends Omit<SessionStreamOptions, 'onClosed' | 'sink'> {
+  readonly stalls?: Pick<Stalls, 'holdsSessions' | 'onReleased'> | undefined;
+}
 
 /** Returns a connector that connects to this node regardless of the endpoint. */
 export function localConnector(options: LocalConnectorOptions): Connector {
@@ -20,9 +23,11 @@ export function localConnector(options: LocalConnectorOptions): Connector {
 
 function connect(options: LocalConnectorOptions, endpoint: string, handler: LinkHandler): Link {
   let isOpen = true;
+  const unsubscribe = options.stalls?.onReleased(() => handler.onDrain());
   const end = (failure: CallFailure | undefined): void => {
     if (!isOpen) return;
     isOpen = false;
+    unsubscribe?.();
     handler.onClosed(linkFailure(failure));
   };
   const sink: SessionSink = {
@@ -36,11 +41,14 @@ function connect(options: LocalConnectorOptions, endpoint: string, handler: Link
   };
   const stream = new SessionStream({ ...options, sink, onClosed: () => undefined });
   return {
-    writable: true,
+    get writable() {
+      return options.stalls?.holdsSessions !== true;
+    },
     send: (request) => stream.receive(request),
     watchTopology: () => undefined,
     close: () => {
       isOpen = false;
+      unsubscribe?.();
       stream.closed();
     },
   };

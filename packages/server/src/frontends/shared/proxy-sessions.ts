@@ -35,6 +35,7 @@ import { localConnector } from './local-link.js';
 import { ReadCoalescer } from './read-coalescer.js';
 import { RunResults } from './run-results.js';
 import type { SessionCalls } from './session-stream.js';
+import type { Stalls } from './stalls.js';
 
 type ProxySessionLimits = Pick<CallLimits, 'ownSessionPrincipalsMax'> &
   Partial<Pick<SessionLimits, 'totalBytesMax'>>;
@@ -258,13 +259,16 @@ interface NodeSessionsOptions {
   readonly limits: ProxySessionLimits & SessionLimits;
   readonly load: Quotas;
   readonly rejections?: RejectionReporter | undefined;
+  readonly stalls?: Pick<Stalls, 'holdsSessions' | 'onReleased'>;
 }
 
+const HUNG = 'this node hung, and the write shares its batch with one whose client has left';
+
 export function createProxySessions(options: NodeSessionsOptions): ProxySessions {
-  const { calls, limits, load, rejections } = options;
+  const { calls, limits, load, rejections, stalls } = options;
   const scheduler = realScheduler;
   const connectorFor = (principal: string) =>
-    localConnector({ calls, origin: { principal, address: '' }, limits, load, scheduler });
+    localConnector({ calls, origin: { principal, address: '' }, limits, load, scheduler, stalls });
   return new ProxySessions({
     calls,
     limits,
@@ -290,6 +294,7 @@ export function createProxySessions(options: NodeSessionsOptions): ProxySessions
         core.keyGroups.learn(groups?.routingText ?? '', groups?.hash);
       };
       core.onClosing(calls.onTopology(follow));
+      if (stalls) core.onClosing(stalls.onReleased(() => core.dropAbandonedWrites(HUNG)));
       follow();
       return core;
     },

@@ -4,6 +4,8 @@
  * the idempotency key since, the request would apply again. The client has cancelled it, but that
  * news lies behind it in the socket, so the node first reads on. A Redis command has no idempotency
  * key, so even a short hang matters: the command could overwrite what its client has written since.
+ * That includes the writes in the proxy sessions, which would resend them to a new leader. So those
+ * sessions send nothing until the frontends have aborted the calls of the clients that have left.
  */
 import { realClock } from '@cashe/frontend/system';
 import { everyOnGrid } from '../../system/real-time.js';
@@ -30,6 +32,10 @@ export class Stalls {
   #resumedMs = -Infinity;
   /** The clients that have taken the latest hang, for as long as others may follow. */
   #takers: Set<object> | undefined;
+  /** The hangs whose writers are being checked. */
+  #checkCount = 0;
+  readonly #writerChecks = new Set<() => boolean>();
+  readonly #releaseListeners = new Set<() => void>();
 
   constructor(stallMs: () => number, pollSockets: () => Promise<void>) {
     this.#stallMs = stallMs;
@@ -46,6 +52,24 @@ export class Stalls {
     if (this.#takers === undefined || this.#takers.has(client)) return false;
     this.#takers.add(client);
     return true;
+  }
+
+  /** Whether the proxy sessions must send nothing now. */
+  get holdsSessions(): boolean {
+    this.#sinceStallMs();
+    return this.#checkCount > 0;
+  }
+
+  /** Calls `listener` whenever `holdsSessions` ends. Returns a function that removes it. */
+  onReleased(listener: () => void): () => void {
+    this.#releaseListeners.add(listener);
+    return () => this.#releaseListeners.delete(listener);
+  }
+
+  /** See `RequestDispatch.checkWritersAfterHang`. */
+  checkWritersAfterHang(isInDoubt: () => boolean): () => void {
+    this.#writerChecks.add(isInDoubt);
+    return () => this.#writerChecks.delete(isInDoubt);
   }
 
   close(): void {
@@ -69,12 +93,23 @@ export class Stalls {
     if (this.#takers === takers) this.#takers = undefined;
   }
 
+  async #checkWriters(): Promise<void> {
+    this.#checkCount += 1;
+    do await this.#pollSockets();
+    while ([...this.#writerChecks].some((isInDoubt) => isInDoubt()));
+    if (--this.#checkCount > 0) return;
+    for (const listener of [...this.#releaseListeners]) listener();
+  }
+
   /** Calls also look for a stall, because sockets may be read before the timer fires. */
   #sinceStallMs(): number {
     const nowMs = realClock.nowMs();
     const gapMs = nowMs - this.#awakeMs;
     if (gapMs > 2 * CHECK_MS && gapMs > this.#stallMs()) this.#resumedMs = nowMs;
-    if (gapMs > HANG_MS_MIN) void this.#offerHang();
+    if (gapMs > HANG_MS_MIN) {
+      void this.#offerHang();
+      void this.#checkWriters();
+    }
     this.#awakeMs = nowMs;
     return nowMs - this.#resumedMs;
   }

@@ -2,17 +2,20 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { freePorts } from '@cashe/bench';
 import { connectAdmin } from '@cashe/client/admin';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { tokenSha256 } from '../../../src/frontends/shared/tokens.js';
 import { TestCa } from '../../support/certificates.js';
-import { type RedisNodes, startRedisNodes } from '../../support/redis-nodes.js';
+import { type RedisNodes, RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 
 const ca = new TestCa();
 const tls = { ca: ca.cert };
 const directory = mkdtempSync(join(tmpdir(), 'cashe-redis-tls-'));
 const logged: string[] = [];
 const grant = (verb: string) => ({ verb, prefix: 'app:' });
+const PRINTABLE = String.fromCharCode(...Array.from({ length: 95 }, (_, at) => 32 + at));
+const PASSWORDS = [PRINTABLE, 'pässwörd€', 'x'.repeat(2000)];
 const access = {
   roles: [
     { name: 'writer', grants: [grant('read'), grant('write')] },
@@ -20,12 +23,16 @@ const access = {
   ],
   bindings: [
     { principal: 'token/writer', role: 'writer' },
-    { principal: 'token/reader', role: 'reader' },
+    { principal: 'token/reader*', role: 'reader' },
     { principal: 'client/app', role: 'writer' },
   ],
-  tokens: ['writer', 'reader'].map((name) => ({ name, sha256: tokenSha256(`${name}-secret`) })),
+  tokens: [
+    ...['writer', 'reader'].map((name) => ({ name, sha256: tokenSha256(`${name}-secret`) })),
+    ...PASSWORDS.map((text, at) => ({ name: `reader${at}`, sha256: tokenSha256(text) })),
+  ],
 };
 let cluster: RedisNodes;
+let sentinel: string;
 
 beforeAll(async () => {
   const texts = { ...ca.node('n0'), ca: ca.cert };
@@ -35,12 +42,17 @@ beforeAll(async () => {
   });
   const record = (message: string, fields?: object) =>
     logged.push(JSON.stringify([message, fields]));
-  cluster = await startRedisNodes(1, {
-    tls: { ...Object.fromEntries(files), clientAuth: 'request' },
-    access,
-    log: { error: record, warn: record, info: record, debug: record },
-    tuning: { api: { firstRequestTimeoutMs: 2000 } },
-  });
+  sentinel = `127.0.0.1:${(await freePorts(1))[0]}`;
+  cluster = await startRedisNodes(
+    1,
+    {
+      tls: { ...Object.fromEntries(files), clientAuth: 'request' },
+      access,
+      log: { error: record, warn: record, info: record, debug: record },
+      tuning: { api: { firstRequestTimeoutMs: 2000 } },
+    },
+    { redis: { sentinel_listen: sentinel } },
+  );
 });
 
 afterAll(async () => {
@@ -53,6 +65,39 @@ it('lists its port as the TLS port in CLUSTER SHARDS', async () => {
     .connect(undefined, tls)
     .pipeline('AUTH reader-secret', 'CLUSTER SHARDS');
   expect(`127.0.0.1:${node[node.indexOf('tls-port') + 1]}`).toBe(cluster.nodes[0].redisAddress);
+});
+
+it.each(PASSWORDS)('accepts a password with any characters, and no other: %#', async (text) => {
+  const password = Buffer.from(text).toString('latin1');
+  for (const login of [['AUTH'], ['AUTH', 'user'], ['HELLO', '2', 'AUTH', 'user']]) {
+    const client = cluster.connect(undefined, tls);
+    expect(await client.call(...login, `${password} `)).toMatch(/^-WRONGPASS/);
+    await client.call(...login, password);
+    expect(await client.call('EXISTS', 'app:none')).toBe(0);
+  }
+});
+
+it('lets any user subscribe to the Sentinel events that Lettuce needs', async () => {
+  const client = cluster.connect(undefined, tls);
+  await client.call('AUTH', 'reader-secret');
+  const channels =
+    '+slave +sdown -sdown fix-slave-config +convert-to-slave +role-change +elected-leader ' +
+    '+reset-master +switch-master failover-end failover-end-for-timeout +sentinel -odown';
+  expect(await client.call('PSUBSCRIBE', '*')).toMatch(/^-NOPERM/);
+  expect(await client.call('SUBSCRIBE', ...channels.split(' '))).toEqual([
+    'subscribe',
+    '+slave',
+    1,
+  ]);
+});
+
+it("gives the pattern * only Sentinel's events on the Sentinel port", async () => {
+  const [client, writer] = [new RespClient(sentinel, tls), cluster.connect(undefined, tls)];
+  await client.call('AUTH', 'reader-secret');
+  expect(await client.call('PSUBSCRIBE', '*')).toEqual(['psubscribe', '*', 1]);
+  expect(await writer.pipeline('AUTH writer-secret', 'PUBLISH app:news 1')).toEqual(['+OK', 0]);
+  expect(await client.call('PUNSUBSCRIBE', '*')).toEqual(['punsubscribe', '*', 0]);
+  client.close();
 });
 
 it('sends a plaintext client an error that names TLS', async () => {

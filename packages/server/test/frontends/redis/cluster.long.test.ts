@@ -80,7 +80,7 @@ describe('three nodes', () => {
         'CONFIG GET maxmemory-p*',
         'CONFIG SET maxmemory-policy allkeys-lfu',
         'COMMAND GETKEYS MSET a 1 b 2',
-        'WAIT 2 0',
+        'WAIT 1 0',
         'HELLO 4',
       ),
     ).toEqual([

@@ -1,5 +1,6 @@
 // What the clients of a standalone Redis see of an outage.
 
+import { execAbort, WATCH_LOST } from '@cashe/commands';
 import { realClock } from '@cashe/frontend/system';
 import { afterEach, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
@@ -86,6 +87,50 @@ it('in disconnect mode, sends exactly the replies before the first failure', asy
   });
 });
 
+it('fails the commands that have waited behind a request at its deadline', async () => {
+  await start();
+  const client = await named('node-redis');
+  const nowMs = realClock.nowMs.bind(realClock);
+  let skippedMs = 0;
+  const clock = jest.spyOn(realClock, 'nowMs').mockImplementation(() => nowMs() + skippedMs);
+  leader.calls.deadlineClockMs = () => realClock.nowMs();
+  const id = await client.call('CLIENT', 'ID');
+  const send = async (command: string) => {
+    client.write(encodeCommand([command, 'n']));
+    const last = `cmd=${command.toLowerCase()} `;
+    while (!(await leader.connect().call('CLIENT', 'LIST', 'ID', id)).includes(last));
+  };
+  try {
+    await send('INCR');
+    await send('DECR');
+    skippedMs += 60_000;
+    await send('DEL');
+    await fail('unknown');
+    const request = await leader.next();
+    expect(request.lines).toEqual(['DEL n']);
+    request.response([':1\r\n']);
+    const replies = [await client.read(), await client.read(), await client.read()];
+    expect(replies.map((reply) => `${reply}`.split(' ')[0])).toEqual([
+      '-UNKNOWN',
+      '-TRYAGAIN',
+      '1',
+    ]);
+  } finally {
+    clock.mockRestore();
+  }
+});
+
+it.each([
+  [{}, ['+OK', '+OK', '+QUEUED', '-EXECABORT', '+OK']],
+  [disconnect, ['+OK', '+OK', '+QUEUED']],
+])('treats a lost watch as an outage, with %j', async (options, expected) => {
+  await start(options);
+  const replies = untilClosed(['WATCH a', 'MULTI', 'INCR a', 'EXEC']);
+  (await leader.next()).response(['*1\r\n$4\r\n1 0a\r\n']);
+  (await leader.next()).response([`-${execAbort(WATCH_LOST)}\r\n`]);
+  expect((await replies).map((reply) => `${reply}`.split(' ')[0])).toEqual(expected);
+});
+
 it('repeats a blocking command that was shed, and closes the connection in the end', async () => {
   await start();
   const replies = untilClosed(['BRPOPLPUSH a b 600', 'BRPOP a 0']);
@@ -103,8 +148,8 @@ it('starts no pop after the timeout of its command, when the client may have lef
 });
 
 it.each([
-  ['ioredis', {}, 'notCommitted', [null, '+OK']],
-  ['', { assumedLibrary: 'ioredis' }, 'notCommitted', [null, '+OK']],
+  ['ioredis', {}, 'notCommitted', ['-TRYAGAIN scripted', '+OK']],
+  ['', { assumedLibrary: 'ioredis' }, 'notCommitted', ['-TRYAGAIN scripted', '+OK']],
   ['ioredis', {}, 'unknown', []],
   ['redis-py', {}, 'unknown', []],
   ['ioredis', disconnect, 'notCommitted', []],
@@ -139,7 +184,7 @@ it.each(['BLPOP a 600', 'XREAD BLOCK 600000 STREAMS a $'])(
     };
     try {
       expect(await interrupt(line)).toEqual([]);
-      expect(await interrupt(line)).toEqual([null]);
+      expect(await interrupt(line)).toEqual(['-TRYAGAIN scripted']);
       expect(await interrupt('BLPOP other 600')).toEqual([]);
     } finally {
       clock.mockRestore();

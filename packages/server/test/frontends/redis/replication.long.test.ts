@@ -15,13 +15,14 @@ it.each([
         const client = cluster.connect(node);
         const others = nodes.filter((one) => one !== node).map((one) => one.redisAddress);
         const waits = [`WAIT ${count} 0`, `WAITAOF 1 ${count} 5000`, 'WAIT 9 0'];
-        const expected = [['+OK', count, [1, count], count], count, count, count];
+        const expected = [['+OK', count, [1, count], count], count, count, count, count];
         // Leaders change while the cluster settles, and WAIT then counts only a majority.
         await waitUntil(`${count} replicas on ${node.id}`, 60_000, async () => {
           const [info, role] = await client.pipeline('INFO', 'ROLE');
           const lines = [...info.matchAll(/^slave\d:ip=(.*),port=(\d+),state=online/gm)];
           const seen = [
             await client.pipeline('SET lock mine', ...waits),
+            await cluster.connect(node).call('WAIT', count, 0),
             Number(/connected_slaves:(\d+)/.exec(info)[1]),
             lines.filter(([, host, port]) => others.includes(`${host}:${port}`)).length,
             role[2].length,

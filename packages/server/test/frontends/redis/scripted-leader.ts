@@ -78,6 +78,7 @@ export async function scriptedLeader({
     output,
     contain: (_where, callback) => callback(),
     takeHang: () => false,
+    checkWritersAfterHang: subscribe,
     pollSockets: async () => undefined,
     reporters: { calls: () => undefined, rejected: (reason) => rejections.push(reason) },
     calls: {

@@ -1,0 +1,120 @@
+// Commands that a node has read before a hang run only if their client still waits.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { freePorts } from '@cashe/bench';
+import { Code, Outcome } from '@cashe/codec';
+import { realClock } from '@cashe/frontend/system';
+import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { NodeCalls } from '../../../../core/host/src/requests/node-calls.js';
+import { rejectedWrite } from '../../../../core/host/src/writes/writes.js';
+import { TestCa } from '../../support/certificates.js';
+import { encodeCommand, RespClient, startRedisNodes } from '../../support/redis-nodes.js';
+
+let hungMs = 0;
+const nowMs = realClock.nowMs.bind(realClock);
+jest.spyOn(realClock, 'nowMs').mockImplementation(() => nowMs() + hungMs);
+const write = jest.spyOn(NodeCalls.prototype, 'write');
+
+/** How an attempt that was on its way to the leader ends. Either makes the session send it again. */
+const ENDS = {
+  rejected: { code: Code.NOT_LEADER, outcome: Outcome.NOT_COMMITTED },
+  lost: { code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN },
+};
+
+/** Keeps the next write from the leader. Resolves to a function that ends that attempt. */
+function holdWrite(): Promise<(end: keyof typeof ENDS) => void> {
+  return new Promise((resolve) => {
+    write.mockImplementationOnce((batch, _origin, done) =>
+      resolve((end) => done({ ...rejectedWrite({ batch }, ENDS[end].code, ''), ...ENDS[end] })),
+    );
+  });
+}
+
+describe.each([
+  { port: 'ordinary', hasTls: false },
+  { port: 'cluster', hasTls: false },
+  { port: 'ordinary', hasTls: true },
+])('on the $port port, with TLS: $hasTls', ({ port, hasTls }) => {
+  const directory = mkdtempSync(join(tmpdir(), 'cashe-hang-'));
+  const clients: RespClient[] = [];
+  let connect: () => RespClient;
+  let stop: () => Promise<void>;
+  let count = 0;
+
+  beforeAll(async () => {
+    const ca = hasTls ? new TestCa() : undefined;
+    const files = Object.entries(ca ? { ...ca.node('n0'), ca: ca.cert } : {}).map(
+      ([name, text]) => {
+        writeFileSync(join(directory, name), text, { mode: 0o600 });
+        return [name, join(directory, name)];
+      },
+    );
+    const redisCluster = `127.0.0.1:${(await freePorts(1))[0]}`;
+    const tuning = { api: { callDeadlineMs: 60_000 } };
+    const tls = ca && Object.fromEntries(files);
+    const cluster = await startRedisNodes(1, { redisCluster, tls, tuning });
+    const address = port === 'cluster' ? redisCluster : cluster.nodes[0].redisAddress;
+    const secure = ca && { ca: ca.cert, ...ca.client('app') };
+    connect = () => clients[clients.push(new RespClient(address, secure)) - 1];
+    stop = cluster.stop;
+  });
+
+  afterAll(async () => {
+    for (const client of clients) client.close();
+    await stop();
+    rmSync(directory, { recursive: true });
+  });
+
+  /** Returns a client whose first command is in flight, with a write and a PUBLISH behind it. */
+  async function busyClient() {
+    const [client, other, key] = [connect(), connect(), `key${count++}`];
+    const id = await client.call('CLIENT', 'ID');
+    const held = holdWrite();
+    client.write(encodeCommand(['APPEND', key, 'sent']));
+    const endAttempt = await held;
+    client.write(encodeCommand(['PUBLISH', key, 'old']) + encodeCommand(['SETRANGE', key, 4, '!']));
+    while (!(await other.call('CLIENT', 'LIST', 'ID', id)).includes('cmd=setrange'));
+    const isGone = async () => (await other.call('CLIENT', 'LIST', 'ID', id)) === '';
+    return { client, other, key, endAttempt, isGone };
+  }
+
+  describe.each(['rejected', 'lost'] as const)('with an attempt that was %s', (end) => {
+    const leavings = hasTls ? ['end', 'destroy'] : ['end', 'resetAndDestroy'];
+
+    it.each(leavings)('runs nothing more after the client has called %s', async (leave) => {
+      const { client, other, key, endAttempt, isGone } = await busyClient();
+      const subscriber = connect();
+      await subscriber.call('SUBSCRIBE', key);
+      client.socket[leave]();
+      hungMs += 3_000;
+      endAttempt(end);
+      while (!(await isGone()));
+      expect(await other.call('APPEND', key, 'new')).toBe(3);
+      await other.call('PUBLISH', key, 'new');
+      expect(await subscriber.read()).toEqual(['message', key, 'new']);
+      expect(await other.call('GET', key)).toBe('new');
+    });
+
+    it('runs each command once if the client waits', async () => {
+      const { client, key, endAttempt } = await busyClient();
+      hungMs += 3_000;
+      endAttempt(end);
+      expect([await client.read(), await client.read(), await client.read()]).toEqual([4, 0, 5]);
+      expect(await client.call('GET', key)).toBe('sent!');
+    });
+  });
+
+  it('does not resend an abandoned write for the sake of a later one in its session', async () => {
+    const { client, other, key, endAttempt } = await busyClient();
+    const held = holdWrite();
+    const later = other.call('INCR', `${key}:later`);
+    const endLater = await held;
+    client.socket.end();
+    hungMs += 3_000;
+    endAttempt('lost');
+    endLater('lost');
+    expect(await later).toBe(1);
+    expect(await other.call('GET', key)).toBe(null);
+  });
+});
