@@ -11,6 +11,7 @@ import { Shell } from './commands/shell.js';
 import { KeysPage } from './keys/keys-page.js';
 import { LivePage } from './live/live-page.js';
 import { Login } from './login.js';
+import { toleranceOf } from './overview/failure-tolerance.js';
 import { OverviewPage } from './overview/overview-page.js';
 import { counted, timeOfDay } from './ui/format.js';
 import { Badge } from './ui/parts.js';
@@ -122,6 +123,7 @@ function Health({ overview, error }: Polled): VNode {
   else if (overview === undefined) badge = <Badge>Connecting</Badge>;
   else if (problems > 0) badge = <Badge tone="bad">{counted(problems, 'problem')}</Badge>;
   else if (notices > 0) badge = <Badge tone="warn">{counted(notices, 'notice')}</Badge>;
+  else if (toleranceOf(overview)?.failures === 0) badge = <Badge tone="warn">No redundancy</Badge>;
   return <output aria-label="Cluster health">{badge}</output>;
 }
 

@@ -1,27 +1,6 @@
 import { expect, it } from '@jest/globals';
-import type { Overview } from '../src/api/overview.js';
 import { drainObstacles } from '../src/overview/drain-obstacles.js';
-
-/**
- * Nodes are letters, with `-` if they are down and `!` if they are cordoned. A group lists its
- * voters in upper case and its learners in lower case.
- */
-function overviewOf(nodes: string, groups: readonly string[], bytes = 1): Overview {
-  return {
-    bytes_max: 100,
-    nodes: nodes.split(' ').map(([id, mark]) => ({
-      node_id: id,
-      reachable: mark !== '-',
-      cordoned: mark === '!',
-    })),
-    shards: groups.map((ids, group) => ({
-      group,
-      leader: 'a',
-      bytes: group === 0 ? 0 : bytes,
-      replicas: [...ids].map((id) => ({ node_id: id.toLowerCase(), voter: id < 'a' })),
-    })),
-  } as Overview;
-}
+import { overviewOf } from './overview-of.js';
 
 it.each([
   ['a b c', ['ABC'], undefined],

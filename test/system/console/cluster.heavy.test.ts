@@ -308,7 +308,7 @@ it('keeps watching when the leader stops, drains it, and explains a lost majorit
   await dialog().getByLabel('Type n1 to confirm').fill('n1');
   await confirm('Drain and remove');
   await sees('2 nodes');
-  await sees('Healthy');
+  await sees('No redundancy');
 
   await cluster.nodes[2]?.stop();
   await sees('Keys are unavailable: no majority without n2.');

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { waitUntil } from '@cashe/bench';
+import { connect } from '@cashe/client';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Browser } from 'playwright-core';
 import {
@@ -186,5 +187,66 @@ describe('without TLS', () => {
     await cluster.nodes[1]?.stop();
     await tab.sees('Node n0 is not ready');
     await expectOnlyListed();
+  });
+});
+
+describe('on three nodes of their own', () => {
+  let cluster: RedisNodes;
+
+  beforeAll(async () => {
+    cluster = await startConsoleCluster(false);
+    tab = await openTab(browser, `http://${cluster.nodes[0]?.restAddress}`);
+  });
+  afterAll(() => cluster?.stop());
+
+  it("shows a prefix's reader its largest keys, but no totals or tags of others", async () => {
+    const args = ['MSET', ...numbered(600, (at) => [`secret:${at}`, 'x'.repeat(100 + at)]).flat()];
+    await tab.rest('POST', 'execute', { args });
+    const admin = await connect({
+      endpoints: [cluster.nodes[0].clientAddress],
+      token: 'admin-secret',
+    });
+    await admin.set('app:small', '1', { tags: ['app:tag', 'secret:tag'] });
+    await admin.close();
+    await tab.open('overview');
+    await signIn('reader-secret');
+    await tab.region('Shards').getByText('Slots').waitFor();
+    expect(await tab.page.locator('main').innerText()).not.toMatch(/\bData\b|fullest node/i);
+    const headers = { authorization: 'Bearer reader-secret' };
+    const overview = await (await tab.rest('GET', 'cluster/overview', undefined, headers)).json();
+    const parts = [...overview.shards, ...overview.nodes, ...overview.history];
+    expect(parts.filter(({ bytes }) => bytes !== 0)).toEqual([]);
+    await tab.open('live');
+    // Until the scan has seen every key, a small one may be among the candidates by chance.
+    await waitUntil('a whole scan', 60_000, async () => {
+      const { samples } = await (await tab.rest('GET', 'cluster/overview?samples')).json();
+      return samples.keys_examined === 601 || undefined;
+    });
+    await tab.page.reload();
+    await tab.sees('app:small', tab.region('Largest keys'));
+    await tab.open('commands');
+    for (const [line, output] of [
+      ['cashe.describe app:small', '"app:tag"'],
+      ['INFO memory', 'maxmemory'],
+    ]) {
+      await tab.page.getByRole('combobox', { name: 'Command' }).fill(line);
+      await tab.page.keyboard.press('Enter');
+      await tab.sees(output, tab.page.getByRole('log'));
+    }
+    expect(await tab.page.getByRole('log').innerText()).not.toMatch(/secret:|used_memory/);
+    await tab.button('Sign out').click();
+  });
+
+  it('says before and after a drain that the cluster survives no failure', async () => {
+    await tab.open('overview');
+    await signIn('admin-secret');
+    await tab.sees('The cluster now survives 1 node failure (3 of 3 voters ready).');
+    await tab.button('Drain n2').click();
+    await tab.sees('Afterwards, the cluster survives no node failure (2 of 2', tab.dialog());
+    await tab.expectAccessible();
+    await tab.dialog().getByLabel('Type n2 to confirm').fill('n2');
+    await tab.confirm('Drain and remove');
+    await tab.sees('The cluster now survives no node failure (2 of 2 voters ready).');
+    await tab.sees('No redundancy', tab.page.getByLabel('Cluster health'));
   });
 });

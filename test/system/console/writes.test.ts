@@ -1,6 +1,8 @@
 // The console changes only what the user sees and means. Most tests let another client change a key
 // after the page has shown it, and then try the write.
-import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it, jest } from '@jest/globals';
+import { Cancellations } from '../../../packages/core/host/src/placement/cancellations.js';
+import { Splits } from '../../../packages/core/host/src/placement/splits.js';
 import {
   type RedisNodes,
   type RespClient,
@@ -291,6 +293,39 @@ it('calls a database empty only until a key arrives', async () => {
   await tab.sees('No key that you may read matches.');
 });
 
+it('goes on listing the keys that arrive in an empty database', async () => {
+  await tab.open('keys');
+  await tab.sees('Database 0 is empty.');
+  for (const [at, key] of ['a', 'b', 'c'].entries()) {
+    await redis.call('SET', key, 1);
+    await tab.sees(new RegExp(`^${at + 1} keys?$`));
+  }
+  await tab.page.getByRole('option', { name: 'db 0 · 3 keys' }).waitFor({ state: 'attached' });
+});
+
+it('names the element that it removes from a list, and not only its index', async () => {
+  await redis.call('RPUSH', 'app:list', 'a', 'b', 'c');
+  await tab.openKey('app:list');
+  await tab.button('Remove 1').click();
+  await tab.sees('Removes the element b at index 1 from app:list.', tab.dialog());
+  await tab.confirm('Remove');
+  expect(await redis.call('LRANGE', 'app:list', 0, -1)).toEqual(['a', 'c']);
+});
+
+it('prints a whole score as a double, also within an array', async () => {
+  await redis.call('ZADD', 'z', 1, 'a', 7, 'b');
+  await tab.open('commands');
+  for (const [line, output] of [
+    ['ZSCORE z a', '(double) 1'],
+    ['ZRANGE z 1 1 WITHSCORES', '(double) 7'],
+    ['ZCARD z', '(integer) 2'],
+  ]) {
+    await tab.page.getByRole('combobox', { name: 'Command' }).fill(line);
+    await tab.page.keyboard.press('Enter');
+    await tab.sees(output, tab.page.getByRole('log'));
+  }
+});
+
 it('calls a database empty whose last key expires after it was counted', async () => {
   await redis.call('SET', 'last', 1);
   let hasExpired = false;
@@ -323,4 +358,18 @@ it('withdraws the offer to undo a split that has ended', async () => {
   moving = {};
   await tab.dialog().waitFor({ state: 'detached' });
   await tab.page.unrouteAll({ behavior: 'wait' });
+});
+
+it('does not offer to undo a split that is being undone', async () => {
+  // Neither the split nor its cancellation ends.
+  jest.spyOn(Splits.prototype, 'step').mockImplementation(() => undefined);
+  jest.spyOn(Cancellations.prototype, 'step').mockImplementation(() => undefined);
+  await tab.open('overview');
+  const data = { group: 0, into: 2 };
+  expect((await tab.page.request.post(`${tab.origin}/v1/cluster/split`, { data })).ok()).toBe(true);
+  await tab.button('Undo split or merge').click();
+  await tab.confirm('Undo');
+  await tab.sees('the split of shard 0 is cancelled');
+  expect(await tab.button('Undo split or merge').count()).toBe(0);
+  jest.restoreAllMocks();
 });

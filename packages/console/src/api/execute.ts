@@ -20,6 +20,8 @@ interface Options {
   /** A failure then does not warn that a change may have been applied. */
   readonly isRead?: boolean;
   readonly timeoutMs?: number;
+  /** Doubles then come as `{ double }`, so that whole ones differ from integers. */
+  readonly tagsDoubles?: boolean;
 }
 
 /** One of the numbered databases. An error reply rejects with an ApiError. */
@@ -50,8 +52,9 @@ export class Database {
     return this.#send({ transaction, watches }, options);
   }
 
-  async #send(request: object, { signal, isRead = false, timeoutMs }: Options): Promise<Reply> {
-    const body = { ...request, database: this.index };
+  async #send(request: object, options: Options): Promise<Reply> {
+    const { signal, isRead = false, tagsDoubles, timeoutMs } = options;
+    const body = { ...request, database: this.index, tag_doubles: tagsDoubles };
     const call = { method: 'POST', query: { timeout: timeoutMs }, body, signal, isRead } as const;
     return (await this.#api.json<{ reply: Reply }>('execute', call)).reply;
   }

@@ -46,9 +46,7 @@ async function describe(
   key: Bytes,
   signal?: AbortSignal,
 ): Promise<Description | undefined> {
-  // Unlike cashe.describe, this leaves out the tags that the user may not read.
-  const [reply = null] = itemsOf(await db.read(['cashe.mdescribe', key], signal));
-  return descriptionOf(reply);
+  return descriptionOf(await db.read(['cashe.describe', key], signal));
 }
 
 /** Splits keys into groups that each fit into a request. */

@@ -13,7 +13,7 @@ export interface Overview {
   };
   readonly bytes_max: number;
   readonly suggested_key_groups?: string;
-  /** The user may not read all keys, so `entries` and `keys_examined` are 0. */
+  /** The user may not read all keys, so `entries`, `keys_examined` and the total `bytes` are 0. */
   readonly key_counts_hidden?: boolean;
   readonly nodes: readonly NodeOverview[];
   readonly shards: readonly ShardOverview[];

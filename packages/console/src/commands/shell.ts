@@ -91,7 +91,7 @@ export class Shell {
     if (words === undefined) throw new Error('A quote is not closed, or no space follows it.');
     const name = words[0]?.toLowerCase() ?? '';
     const db = new Database(this.#api, this.db);
-    const options = { signal, timeoutMs: TIMEOUT_MS };
+    const options = { signal, timeoutMs: TIMEOUT_MS, tagsDoubles: true };
     if (name === 'help') return this.#help(words[1]);
     if (name === 'clear') {
       this.exchanges = [];

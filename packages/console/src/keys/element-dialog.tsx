@@ -27,6 +27,7 @@ export function ElementDialog(props: ElementDialogProps): VNode {
   const { kind, element: shown } = props.action;
   const { key, type } = collection;
   const noun = elementNouns[type];
+  const isList = type === 'list';
   const isRemoval = kind === 'Remove';
   const confirm = async (field: Field): Promise<void> => {
     const ttlMs: Element['ttlMs'] = field('expiry') === 'keep' ? 'keep' : ttlIn(field);
@@ -44,8 +45,9 @@ export function ElementDialog(props: ElementDialogProps): VNode {
     >
       {isRemoval ? (
         <p>
-          Removes the {noun} <Clipped bytes={shown?.name ?? ''} bytesMax={200} /> from{' '}
-          <Name bytes={key} />.
+          Removes the {noun}{' '}
+          <Clipped bytes={shown?.[isList ? 'value' : 'name'] ?? ''} bytesMax={200} />
+          {isList && ` at index ${shown?.name}`} from <Name bytes={key} />.
         </p>
       ) : (
         <ElementFields type={type} shown={shown} />

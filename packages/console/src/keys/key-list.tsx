@@ -1,22 +1,29 @@
 import { durationText, sizeText } from '@cashe/codec/units';
 import type { VNode } from 'preact';
-import { useMemo, useState } from 'preact/hooks';
+import { useEffect, useMemo, useState } from 'preact/hooks';
+import type { Database } from '../api/execute.js';
 import { type Description, describeAll } from '../api/keys.js';
 import { counted } from '../ui/format.js';
 import { Failure, Name, TypeBadge } from '../ui/parts.js';
 import { typedPrefix } from '../ui/patterns.js';
 import { linkTo, type Route } from '../ui/route.js';
 import { useLoad } from '../ui/use-load.js';
-import { extend, type Listing, NOTHING_LISTED, type Row, rowsOf } from './listing.js';
-import { NoKeys, type NoKeysProps } from './no-keys.js';
+import { extend, follow, type Listing, NOTHING_LISTED, type Row, rowsOf } from './listing.js';
+import { NoKeys } from './no-keys.js';
 import { Pager } from './pager.js';
 
-interface KeyListProps extends NoKeysProps {
+interface KeyListProps {
+  readonly db: Database;
+  readonly route: Route;
+  /** Whether the user may read all keys. Undefined until that is known. */
+  readonly seesAll: boolean | undefined;
   readonly delimiter: string;
   /** The number of keys in the database, if the user may read them all. */
   readonly total: number | undefined;
   /** The types, TTLs and sizes reload when this changes. */
   readonly version: number;
+  /** The number of keys may have changed. */
+  onChange(): void;
 }
 
 const PAGE_ROWS = 100;
@@ -24,15 +31,17 @@ const NAME_BYTES_MAX = 300;
 
 /** Render it with a `key` that changes whenever the scan must start again. */
 export function KeyList(props: KeyListProps): VNode {
-  const { db, route, delimiter, total, version } = props;
+  const { db, route, delimiter, seesAll, total, version, onChange } = props;
   const [start, setStart] = useState(NOTHING_LISTED);
-  const [page, setPage] = useState(0);
+  const [wantedPage, setPage] = useState(0);
   const scan = useLoad<Listing>(
     (signal, show) => extend(start, { db, filter: route, delimiter }, signal, show),
     [start],
   );
   const listing = scan.value ?? start;
   const rows = useMemo(() => rowsOf(listing), [listing]);
+  const pageCount = Math.ceil(rows.length / PAGE_ROWS);
+  const page = Math.min(wantedPage, Math.max(0, pageCount - 1));
   const onPage = rows.slice(page * PAGE_ROWS, (page + 1) * PAGE_ROWS);
   const keys = onPage.flatMap(({ name, keyCount }) => (keyCount === undefined ? [name] : []));
   const { value: described, error } = useLoad(
@@ -47,8 +56,22 @@ export function KeyList(props: KeyListProps): VNode {
     (sum, { keyCount = 1 }) => sum + keyCount,
     shown.length - onPage.length,
   );
-  const pageCount = Math.ceil(rows.length / PAGE_ROWS);
   const isComplete = listing.next === undefined;
+  const isEmpty = shown.length === 0 && isComplete;
+  const isFiltered = route.prefix + route.search + route.type !== '';
+  // Someone who has opened an empty database is waiting for its keys, and not just the first one.
+  const [isFollowed, setFollowed] = useState(false);
+  useEffect(() => setFollowed((was) => was || (isEmpty && !isFiltered)), [isEmpty]);
+  useEffect(() => {
+    const run = new AbortController();
+    if (isFollowed) {
+      void follow({ db, filter: route, delimiter }, run.signal, (latest) => {
+        setStart(latest);
+        onChange();
+      });
+    }
+    return () => run.abort();
+  }, [isFollowed]);
   const share = Math.min(99, Math.floor((100 * (listing.next?.examined ?? 0)) / (total || 1)));
   const progress = total ? `About ${share}% of the database is scanned.` : '';
   return (
@@ -90,7 +113,7 @@ export function KeyList(props: KeyListProps): VNode {
           </table>
         </div>
       )}
-      {shown.length === 0 && isComplete && <NoKeys {...props} />}
+      {isEmpty && <NoKeys db={db.index} isFiltered={isFiltered} seesAll={seesAll} />}
       {scan.isLoading && <p class="notice info">Scanning… {progress}</p>}
       {rows.length > 0 && (
         <Pager

@@ -87,8 +87,7 @@ export function KeysPage({ api, route, seesAll }: KeysPageProps): VNode {
             total={counts?.[db.index]}
             seesAll={seesAll}
             version={version}
-            onEmpty={recount}
-            onArrival={rescan}
+            onChange={recount}
           />
         </div>
         {key === undefined ? (

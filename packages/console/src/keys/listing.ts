@@ -25,12 +25,21 @@ export const NOTHING_LISTED: Listing = { folders: new Map(), keys: new Set(), ne
 const ROUND_ROWS = 5_000;
 const ROUND_STEPS = 250;
 
+/** While a list is followed, each step of a scan waits this long. */
+const FOLLOW_STEP_MS = 1_000;
+
+interface Listed {
+  readonly db: Database;
+  readonly filter: KeyFilter;
+  readonly delimiter: string;
+}
+
 /** Continues a listing. There are folders only below a plain prefix, and not in a search. */
 export async function extend(
   before: Listing,
-  { db, filter, delimiter }: { db: Database; filter: KeyFilter; delimiter: string },
+  { db, filter, delimiter }: Listed,
   signal: AbortSignal,
-  show: (listing: Listing) => void,
+  afterStep: (listing: Listing) => Promise<void> | void,
 ): Promise<Listing> {
   const folders = new Map(before.folders);
   const keys = new Set(before.keys);
@@ -39,7 +48,7 @@ export async function extend(
   let { next } = before;
   for (let steps = 0; steps < ROUND_STEPS && folders.size + keys.size < rowsMax; steps++) {
     if (next === undefined) break;
-    if (steps > 0) show({ folders, keys, next });
+    if (steps > 0) await afterStep({ folders, keys, next });
     const step = await scanStep(db, filter, next, signal);
     for (const key of step.keys) {
       const folder = key.slice(
@@ -52,6 +61,25 @@ export async function extend(
     next = step.next;
   }
   return { folders, keys, next };
+}
+
+/** Scans slowly again and again, and shows each change, until one round cannot list all keys. */
+export async function follow(
+  listed: Listed,
+  signal: AbortSignal,
+  show: (listing: Listing) => void,
+): Promise<void> {
+  const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, FOLLOW_STEP_MS));
+  let shown: string | undefined;
+  for (await pause(); !signal.aborted; await pause()) {
+    if (document.hidden) continue;
+    const listing = await extend(NOTHING_LISTED, listed, signal, pause).catch(() => undefined);
+    if (listing === undefined || signal.aborted) continue;
+    const rows = JSON.stringify([rowsOf(listing), listing.next]);
+    if (rows !== shown) show(listing);
+    if (listing.next !== undefined) return;
+    shown = rows;
+  }
 }
 
 export function rowsOf({ folders, keys }: Listing): Row[] {

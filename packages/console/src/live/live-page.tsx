@@ -86,7 +86,7 @@ function LargestKeys(props: { samples: Samples; keyCount: number | undefined }):
         label="Largest keys"
         rows={keys}
         idOf={idOf}
-        empty="No key that you may read was found."
+        empty="No key that you may read was found so far."
         columns={[
           {
             title: 'Key',

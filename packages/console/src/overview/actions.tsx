@@ -7,6 +7,7 @@ import type { NodeOverview, Overview, ShardOverview } from '../api/overview.js';
 import { Dialog } from '../ui/dialog.js';
 import { saveFile } from '../ui/download.js';
 import { drainObstacles } from './drain-obstacles.js';
+import { toleranceOf, toleranceText } from './failure-tolerance.js';
 import { SplitDialog } from './split-dialog.js';
 
 export type Action =
@@ -124,6 +125,7 @@ function Cordon({ api, node, onClose }: ActionProps & { node: NodeOverview }): V
 function Drain(props: ActionProps & { id: string; overview: Overview }): VNode {
   const { api, id, overview, onClose } = props;
   const [typed, setTyped] = useState('');
+  const tolerance = toleranceOf(overview, id);
   const call = { method: 'DELETE', query: { timeout: MOVE_MS } } as const;
   return (
     <Dialog
@@ -135,10 +137,16 @@ function Drain(props: ActionProps & { id: string; overview: Overview }): VNode {
       confirm={() => api.json(`cluster/members/${id}`, call)}
     >
       <p>
-        Its replicas move to the other nodes. Then it leaves the cluster and exits, and its id
-        cannot join again until you run <span class="mono">cashe readmit</span>. A drain cannot be
-        cancelled: if it is blocked, it continues as soon as it can.
+        Each of its replicas moves to a node that lacks that shard, or is dropped if there is none.
+        Then it leaves the cluster and exits, and its id cannot join again until you run{' '}
+        <span class="mono">cashe readmit</span>. A drain cannot be cancelled: if it is blocked, it
+        continues as soon as it can.
       </p>
+      {tolerance && (
+        <p class={tolerance.failures === 0 ? 'notice bad' : 'muted'}>
+          Afterwards, the cluster survives {toleranceText(tolerance, overview)}.
+        </p>
+      )}
       {drainObstacles(overview, id).map((obstacle) => (
         <p key={obstacle} class="notice bad">
           {obstacle}

@@ -66,7 +66,9 @@ export function Charts({ overview }: { overview: Overview }): VNode {
       <Chart spec={throughput} {...data} />
       <Chart spec={latencies} {...data} />
       <Chart spec={hitRate} {...data} />
-      <Chart spec={memory} {...data} note={`of ${sizeText(overview.bytes_max)}`} />
+      {!overview.key_counts_hidden && (
+        <Chart spec={memory} {...data} note={`of ${sizeText(overview.bytes_max)}`} />
+      )}
       <Chart spec={evictions} {...data} />
     </div>
   );

@@ -6,6 +6,7 @@ import { count, counted } from '../ui/format.js';
 import { Card } from '../ui/parts.js';
 import { type Action, ActionDialog } from './actions.js';
 import { Charts } from './charts.js';
+import { toleranceOf, toleranceText } from './failure-tolerance.js';
 import { Nodes, Shards } from './tables.js';
 
 export function OverviewPage(props: { api: Api; overview: Overview | undefined }): VNode {
@@ -31,6 +32,7 @@ export function OverviewPage(props: { api: Api; overview: Overview | undefined }
       </div>
       {overview && (
         <>
+          <Survival overview={overview} />
           <Charts overview={overview} />
           {overview.moves.length > 0 && <Moves overview={overview} act={setAction} />}
           {overview.suggested_key_groups && (
@@ -60,6 +62,16 @@ function summaryOf(overview: Overview): string {
     counted(shards.length, 'shard'),
     ...(keyCount === undefined ? [] : [counted(keyCount, 'key')]),
   ].join(' · ');
+}
+
+function Survival({ overview }: { overview: Overview }): VNode | null {
+  const tolerance = toleranceOf(overview);
+  if (tolerance === undefined) return null;
+  return (
+    <p class={tolerance.failures === 0 ? 'notice warn' : 'muted'}>
+      The cluster now survives {toleranceText(tolerance, overview)}.
+    </p>
+  );
 }
 
 function Suggestions({ text, act }: { text: string; act(action: Action): void }): VNode {

@@ -62,7 +62,7 @@ export function Nodes({ overview, act }: TableProps): VNode {
     ...(nodes.some((node) => node.zone !== '') ? [zone] : []),
     measure('Lag', (node) => count(node.lag_entries)),
     measure('Ops/s', (node) => count(node.ops_per_second)),
-    measure('Data', (node) => sizeText(node.bytes)),
+    ...(overview.key_counts_hidden ? [] : [measure('Data', (node) => sizeText(node.bytes))]),
     measure('Process', (node) => sizeText(node.resident_bytes)),
     measure('Sync', ({ resources }) => known(resources?.sync_us, latency)),
     measure('Disk free', ({ resources }) => known(resources?.disk_free_bytes, sizeText)),
@@ -115,11 +115,10 @@ function replicasOf({ leader, replicas }: ShardOverview): VNode {
 }
 
 export function Shards({ overview, act }: TableProps): VNode {
-  const keys: Column<ShardOverview> = {
-    title: 'Keys',
-    class: 'number',
-    cell: (shard) => count(shard.entries),
-  };
+  const totals: Column<ShardOverview>[] = [
+    { title: 'Keys', class: 'number', cell: (shard) => count(shard.entries) },
+    { title: 'Data', class: 'number', cell: (shard) => sizeText(shard.bytes) },
+  ];
   const columns: Column<ShardOverview>[] = [
     {
       title: 'Shard',
@@ -129,8 +128,7 @@ export function Shards({ overview, act }: TableProps): VNode {
     },
     { title: 'Replicas', cell: replicasOf },
     { title: 'Slots', class: 'number', cell: (shard) => count(shard.slots) },
-    ...(overview.key_counts_hidden ? [] : [keys]),
-    { title: 'Data', class: 'number', cell: (shard) => sizeText(shard.bytes) },
+    ...(overview.key_counts_hidden ? [] : totals),
     { title: 'Term', class: 'number', cell: (shard) => shard.term },
     {
       title: 'Actions',

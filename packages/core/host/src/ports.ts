@@ -432,7 +432,7 @@ export interface MoveProgress {
   readonly replicasInPlace: number;
   readonly replicasWanted: number;
   readonly slotsMoved: number;
-  /** 0 if no split or merge is in progress. */
+  /** 0 if no split or merge is in progress, or if it is being undone. */
   readonly slotsToMove: number;
 }
 

@@ -171,10 +171,10 @@ export interface CommandContext {
   room?(key: Bytes): Reply;
   /**
    * Returns the key's type, revision, size, TTL in ms or -1, and tags; null if it does not exist.
-   * `hidesTags` leaves out the tags that the caller may not read.
+   * It leaves out the tags that the caller may not read.
    * The revision is 0 if the key has a change that is not applied yet.
    */
-  describe(key: Bytes, hidesTags?: boolean): Reply;
+  describe(key: Bytes): Reply;
   /** Returns a number in [0, 1). */
   random(): number;
   /**

@@ -70,7 +70,7 @@ const arrivalCommand: Command = {
 const describeCommand: Command = {
   name: 'cashe.describe',
   group: 'generic',
-  summary: "Returns a key's type, revision, size, TTL and tags.",
+  summary: "Returns a key's type, revision, size, TTL, and the tags that the caller may read.",
   syntax: 'key',
   arity: 2,
   access: 'read',
@@ -84,12 +84,12 @@ const describeCommand: Command = {
 const describeManyCommand: Command = {
   ...describeCommand,
   name: 'cashe.mdescribe',
-  summary: 'Describes several keys, with the tags that the caller may read.',
+  summary: 'Describes several keys.',
   syntax: 'key [key ...]',
   arity: -2,
   keys: ALL_KEYS,
   fansOut: true,
-  run: (context, args) => args.slice(1).map((key) => context.describe(key, true)),
+  run: (context, args) => args.slice(1).map((key) => context.describe(key)),
 };
 
 /** Internal, and not listed: it shows whether pipelined reads of several shards are in order. */

@@ -79,7 +79,8 @@ function listLines(lists: readonly TopList[], linesMax: number): string[] {
     .slice(1);
 }
 
-function measurements({ history, bytesMax }: GetOverviewResponse, width: number): string[] {
+function measurements(overview: GetOverviewResponse, width: number): string[] {
+  const { bytesMax, history, keyCountsHidden } = overview;
   const line = (
     name: string,
     value: (point: ActivityPoint) => number,
@@ -107,7 +108,7 @@ function measurements({ history, bytesMax }: GetOverviewResponse, width: number)
     ),
     line(
       'memory',
-      ({ bytes }) => bytes,
+      ({ bytes }) => (keyCountsHidden ? Number.NaN : bytes),
       (bytes) => `${sizeText(bytes)} of ${sizeText(bytesMax)}`,
       bytesMax,
     ),
@@ -121,7 +122,8 @@ function sparkline(values: readonly number[], limit: number): string {
   return values.map((value) => BARS[Math.round((value / highest) * 7)] ?? ' ').join('');
 }
 
-function nodeRow(node: NodeOverview, { shards, timeMs }: GetOverviewResponse): string[] {
+function nodeRow(node: NodeOverview, overview: GetOverviewResponse): string[] {
+  const { keyCountsHidden, shards, timeMs } = overview;
   const unknown = NODE_MEASURES.map(() => '');
   const { nodeId, clientAddress, leads } = node;
   if (!node.reachable) return [nodeId, 'unreachable', '', ...unknown, clientAddress];
@@ -131,7 +133,7 @@ function nodeRow(node: NodeOverview, { shards, timeMs }: GetOverviewResponse): s
   let role = node.voter ? 'follower' : 'learner';
   if (leads.length > 0) role = shards.length === 1 ? 'leader' : `leads ${leads.length}`;
   const load = [count(node.lagEntries), count(node.opsPerSecond)];
-  const memory = [sizeText(node.bytes), sizeText(node.residentBytes)];
+  const memory = [keyCountsHidden ? '-' : sizeText(node.bytes), sizeText(node.residentBytes)];
   const { certificateExpiryMs: expiryMs, diskFreeBytes, syncUs } = node.resources ?? {};
   const resources = [
     syncUs === undefined ? '-' : `${(syncUs / 1000).toFixed(1)} ms`,

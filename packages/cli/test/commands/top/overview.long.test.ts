@@ -71,7 +71,7 @@ it('samples the SDK, REST and Redis paths, and names only readable keys', async 
   expect(names(restricted.samples.largest_keys)[0]).toBe('app:rest');
   expect(restricted).toMatchObject({
     key_counts_hidden: true,
-    shards: [{ entries: 0 }],
+    shards: [{ entries: 0, bytes: 0 }],
     samples: { keys_examined: 0 },
   });
   expect((await rest('/v1/cluster/overview', '')).status).toBe(403);
@@ -99,8 +99,9 @@ it('describes a key of any type to those who may read it', async () => {
     revision: Number(JSON.parse(headers.get('etag')!)),
     bytes: 3,
     ttl_ms: expect.any(Number),
-    tags: ['né', 'b'],
+    tags: [],
   });
+  expect((await json('/v1/describe?key=app:tagged')).tags).toEqual(['né', 'b']);
   expect(await json('/v1/describe?key=app:hash')).toMatchObject({ type: 'hash', tags: [] });
   expect((await rest('/v1/describe?key=app:none')).status).toBe(404);
   expect((await rest('/v1/describe?key=secret:sdk', 'reader')).status).toBe(403);

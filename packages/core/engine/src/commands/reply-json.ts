@@ -11,11 +11,11 @@ type JsonReply =
   | { readonly map: readonly (readonly [JsonReply, JsonReply])[] }
   | { readonly error: { readonly code: string; readonly message: string } };
 
-export function replyJson(reply: Reply): JsonReply {
+export function replyJson(reply: Reply, tagsDoubles = false): JsonReply {
   if (typeof reply === 'string') return stringJson(reply);
   if (typeof reply === 'bigint') return { integer: String(reply) };
   if (reply === null || typeof reply !== 'object') return reply;
-  if (isArrayReply(reply)) return reply.map(replyJson);
+  if (isArrayReply(reply)) return itemsJson(reply, tagsDoubles);
   switch (reply.kind) {
     case 'status':
       return stringJson(reply.text);
@@ -25,18 +25,22 @@ export function replyJson(reply: Reply): JsonReply {
       return { error: partsOfError(reply.text) };
     case 'double': {
       const value = numberOfDouble(reply.text);
-      return Number.isFinite(value) ? value : { double: reply.text };
+      return Number.isFinite(value) && !tagsDoubles ? value : { double: reply.text };
     }
     case 'bigNumber':
       return { integer: reply.text };
     case 'map':
-      return { map: pairsOf(reply.items.map(replyJson)) };
+      return { map: pairsOf(itemsJson(reply.items, tagsDoubles)) };
     case 'set':
     case 'push':
-      return reply.items.map(replyJson);
+      return itemsJson(reply.items, tagsDoubles);
     case 'nullArray':
       return null;
   }
+}
+
+function itemsJson(items: readonly Reply[], tagsDoubles: boolean): JsonReply[] {
+  return items.map((item) => replyJson(item, tagsDoubles));
 }
 
 export function numberOfDouble(text: Bytes): number {

@@ -115,6 +115,8 @@ export class Splits {
   get progress(): Pick<MoveProgress, 'slotsMoved' | 'slotsToMove'> | undefined {
     const { split } = this.#meta.store.groups();
     if (split === undefined || isKeyMove(split)) return undefined;
+    // The slots of a cancelled one return, and `waitsFor` counts them.
+    if (split.cancelId !== undefined) return { slotsMoved: 0, slotsToMove: 0 };
     const { all, moved } = this.#progress(split);
     return { slotsMoved: moved, slotsToMove: all };
   }

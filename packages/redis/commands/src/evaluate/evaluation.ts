@@ -591,12 +591,12 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.keyspace = this.database(index);
   }
 
-  describe(key: Bytes, hidesTags = false): Reply {
+  describe(key: Bytes): Reply {
     if (this.keyspace.type(key) === undefined) return null;
     const value = this.overlay.lookup(storedKeyOf(this.keyspace.index, key), false)!;
     const { revision, tags } = value.metadata?.() ?? { revision: 0, tags: [] };
     const ttlMs = value.expireAtMs === 0 ? -1 : value.expireAtMs - this.environment.view.nowMs;
-    const reader = hidesTags ? this.#caller.authorizer : undefined;
+    const reader = this.#caller.authorizer;
     const shown = withoutHiddenTag(tags)
       .map(binaryOfText)
       .filter((tag) => reader?.allows('read', tag) ?? true);

@@ -50,7 +50,11 @@ const schema = {
           revision,
           bytes: { type: 'integer', description: 'The size of the value or the elements.' },
           ttl_ms: { type: 'integer', description: 'Remaining TTL; absent if there is none.' },
-          tags: { type: 'array', items: { type: 'string' } },
+          tags: {
+            type: 'array',
+            items: { type: 'string' },
+            description: 'The tags that the caller may read.',
+          },
         },
         ['type', 'revision', 'bytes', 'tags'],
       ),

@@ -25,6 +25,7 @@ interface JsonExecute {
   readonly transaction?: readonly (readonly JsonArgument[])[];
   readonly watches?: readonly JsonArgument[];
   readonly database?: number;
+  readonly tag_doubles?: boolean;
 }
 
 export function addExecuteRoute(scope: FastifyInstance, parts: RouteParts): void {
@@ -32,7 +33,8 @@ export function addExecuteRoute(scope: FastifyInstance, parts: RouteParts): void
   const runner = new CommandRunner(node.dispatcher);
   acceptJsonBodies(scope, { budget, bytesMax: () => limits.jsonBytesMax });
   const execute = served.handle('execute', async (request, reply, call) => {
-    const { args = [], transaction = [], watches = [], database = 0 } = request.body as JsonExecute;
+    const json = request.body as JsonExecute;
+    const { args = [], transaction = [], watches = [], database = 0 } = json;
     const input = {
       args: argsOf(args, 'args'),
       transaction: transaction.map((command, at) => argsOf(command, `transaction[${at}]`)),
@@ -41,7 +43,7 @@ export function addExecuteRoute(scope: FastifyInstance, parts: RouteParts): void
     };
     const executed = await runner.run(input, call);
     if (executed.isWrite) reply.header('cashe-outcome', 'committed');
-    return { reply: replyJson(executed.reply) };
+    return { reply: replyJson(executed.reply, json.tag_doubles) };
   });
   scope.post('/execute', { schema }, execute);
 }
@@ -89,6 +91,10 @@ const schema = {
           'and the reply is null.',
       },
       database: { type: 'integer', minimum: 0, maximum: DATABASE_COUNT - 1 },
+      tag_doubles: {
+        type: 'boolean',
+        description: 'Return every double as `{"double": "1"}`, to tell it from an integer.',
+      },
     },
     [],
   ),

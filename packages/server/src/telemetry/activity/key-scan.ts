@@ -16,12 +16,13 @@ const OUTLIER_SHARE = 0.001;
 const SMALL_KEYS_MAX = 20_000;
 
 export class KeyScan {
-  readonly largest: LargestKeys = new LargestKeys();
+  readonly largest: LargestKeys;
   #scans = new Map<number, DatabaseScan>();
   readonly #scopes: KeyScopes | undefined;
 
   constructor(scopes?: KeyScopes) {
     this.#scopes = scopes;
+    this.largest = new LargestKeys(scopes);
   }
 
   /** Keys examined by the last complete pass, or else by the current one. */

@@ -452,7 +452,10 @@ export interface MoveProgress {
   replicasWanted: number;
   /** Slots that the current split or merge has migrated. */
   slotsMoved: number;
-  /** Total slots that the current split or merge migrates; 0 if none is running. */
+  /**
+   * Total slots that the current split or merge migrates; 0 if none is running, or if it is
+   * being undone.
+   */
   slotsToMove: number;
 }
 
@@ -1023,8 +1026,8 @@ export interface GetOverviewResponse {
     | string
     | undefined;
   /**
-   * Set if the caller may neither administer the cluster nor read all keys. ShardOverview.entries
-   * and Samples.keys_examined are then 0.
+   * Set if the caller may neither administer the cluster nor read all keys. ShardOverview.entries,
+   * Samples.keys_examined and the bytes of shards, nodes and history points are then 0.
    */
   keyCountsHidden?: boolean | undefined;
 }

@@ -2,8 +2,8 @@
 import type { FastifyInstance } from 'fastify';
 import type { RouteParts } from '../parts.js';
 
-/** The lines of the section Keyspace, which count all keys. */
-const DATABASE_LINES = /^db\d+:.*\r\n/gm;
+/** The lines that count all keys, or measure their size. */
+const TOTAL_LINES = /^(db\d+|used_memory\w*|mem_fragmentation\w*):.*\r\n/gm;
 
 export function addInfoRoute(scope: FastifyInstance, { node, served }: RouteParts): void {
   const info = served.handle('status', async (request, reply, call) => {
@@ -11,7 +11,7 @@ export function addInfoRoute(scope: FastifyInstance, { node, served }: RoutePart
     const { sections = '' } = request.query as { readonly sections?: unknown };
     reply.header('cache-control', 'no-store');
     const text = node.info(String(sections).split(' ').filter(Boolean));
-    return { text: countsKeys ? text : text.replace(DATABASE_LINES, '') };
+    return { text: countsKeys ? text : text.replace(TOTAL_LINES, '') };
   });
   scope.get('/console/api/info', info);
 }

@@ -250,13 +250,13 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"history","jsonName":"history","kind":"message","type":"ActivityPoint","isRepeated":true,"description":"One point per second, oldest first. Counts are sums over the nodes that responded, and the other fields are the highest value of any of them."},
     {"name":"samples","jsonName":"samples","kind":"message","type":"Samples","isOptional":true,"description":"Present if requested."},
     {"name":"suggestedKeyGroups","jsonName":"suggested_key_groups","kind":"string","isOptional":true,"description":"The key groups that are worth adding to a cluster with several shards; absent if there are none, or if the caller may neither administer the cluster nor read all keys."},
-    {"name":"keyCountsHidden","jsonName":"key_counts_hidden","kind":"bool","isOptional":true,"description":"Set if the caller may neither administer the cluster nor read all keys. ShardOverview.entries and Samples.keys_examined are then 0."},
+    {"name":"keyCountsHidden","jsonName":"key_counts_hidden","kind":"bool","isOptional":true,"description":"Set if the caller may neither administer the cluster nor read all keys. ShardOverview.entries, Samples.keys_examined and the bytes of shards, nodes and history points are then 0."},
   ],
   MoveProgress: [
     {"name":"replicasInPlace","jsonName":"replicas_in_place","kind":"uint32","description":"Shard replicas that are on their final node and have caught up."},
     {"name":"replicasWanted","jsonName":"replicas_wanted","kind":"uint32","description":"Target number of shard replicas."},
     {"name":"slotsMoved","jsonName":"slots_moved","kind":"uint32","description":"Slots that the current split or merge has migrated."},
-    {"name":"slotsToMove","jsonName":"slots_to_move","kind":"uint32","description":"Total slots that the current split or merge migrates; 0 if none is running."},
+    {"name":"slotsToMove","jsonName":"slots_to_move","kind":"uint32","description":"Total slots that the current split or merge migrates; 0 if none is running, or if it is being undone."},
   ],
   NodeOverview: [
     {"name":"nodeId","jsonName":"node_id","kind":"string"},

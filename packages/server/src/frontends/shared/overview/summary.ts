@@ -49,11 +49,13 @@ export function summarize(
   return { problems, nodes, shards, history: historyOf(responses), samples: samplesOf(responses) };
 }
 
-/** Removes the counts that include keys which the caller may not read. */
-export function withoutKeyCounts({ shards, samples, ...rest }: Summary): Summary {
+/** Removes the counts and sizes that include keys which the caller may not read. */
+export function withoutKeyCounts({ history, nodes, shards, samples, ...rest }: Summary): Summary {
   return {
     ...rest,
-    shards: shards.map((shard) => ({ ...shard, entries: 0 })),
+    history: history.map((point) => ({ ...point, bytes: 0 })),
+    nodes: nodes.map((node) => ({ ...node, bytes: 0 })),
+    shards: shards.map((shard) => ({ ...shard, entries: 0, bytes: 0 })),
     samples: samples && { ...samples, keysExamined: 0 },
   };
 }
