@@ -20,7 +20,7 @@ import {
   unlessMalformed,
 } from '@cashe/codec';
 import type { AnnouncedPauses, Core, OpCall, SlotRange } from '@cashe/engine';
-import { CasheError, type Time, watchSignal } from '@cashe/engine/api';
+import { CasheError, type Time, watchSignal, withoutKey } from '@cashe/engine/api';
 import {
   hasCrossing,
   hasReply,
@@ -306,11 +306,9 @@ export class UnitRunner {
         resolve(new Uint8Array(bytes));
       };
       const failed = (error: CasheError): void => {
-        const { code, message, outcome } = error;
-        const fallsBack = op.key === COORDINATOR_KEY && code === 'TOO_LARGE';
+        const fallsBack = op.key === COORDINATOR_KEY && error.code === 'TOO_LARGE';
         if (fallsBack && order.place === undefined) places.push(core.keepPlace(call));
-        // Drop the original error's `key`, which is a made-up key that only routes the op.
-        reject(new CasheError(code, message, { outcome }));
+        reject(withoutKey(error));
       };
       const caller = new CommandCaller(deadline, order, trace, received, failed);
       const call = core.submit(caller, op, 0);

@@ -4,7 +4,7 @@
  */
 import { type Op, opFor } from '@cashe/codec';
 import { type Caller, type Core, type Footprint, idleCaller, OpCall } from '@cashe/engine';
-import { CasheError, type Failure } from '@cashe/engine/api';
+import { CasheError, type Failure, withoutKey } from '@cashe/engine/api';
 import type { Turn, WaitingCall } from '../calls/rpc/types.js';
 import { infoOf } from '../commands/command-info.js';
 import { footprintOf } from '../commands/unit-footprint.js';
@@ -64,8 +64,8 @@ export class CoreTurn implements Caller, Turn {
 
   readonly onTurn = (): void => this.#enter('due');
 
-  onFailed(_index: number, { code, message, outcome }: CasheError): void {
-    if (this.state === 'waiting') this.#enter(new CasheError(code, message, { outcome }));
+  onFailed(_index: number, error: CasheError): void {
+    if (this.state === 'waiting') this.#enter(withoutKey(error));
   }
 
   sent(): void {

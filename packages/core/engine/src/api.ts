@@ -10,6 +10,7 @@ export {
   isRejected,
   messageOf,
   shareInstances,
+  withoutKey,
 } from './error.js';
 export {
   type Contender,

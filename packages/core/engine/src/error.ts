@@ -110,6 +110,13 @@ export class OpLimitError extends CasheError {
   }
 }
 
+/** For an op whose key only routes it, and means nothing to the caller. */
+export function withoutKey(error: CasheError): CasheError {
+  const { code, message, outcome } = error;
+  if (error instanceof OpLimitError) return new OpLimitError(error.reason, message);
+  return new CasheError(code, message, { outcome });
+}
+
 export function isRejected(error: unknown, code: CasheError['code']): boolean {
   return error instanceof CasheError && error.code === code && error.outcome === 'notCommitted';
 }
