@@ -23,7 +23,7 @@ const WEIGHT = 4;
  * Time constant for the decay of accumulated lateness. With default settings, the half-life is 14 s
  * and the largest timeout extension is gone in 30 s.
  */
-const MEMORY_TICKS = 2_000;
+export const MEMORY_TICKS = 2_000;
 
 export class AdaptiveTimeout {
   readonly #punctualTicks: number;

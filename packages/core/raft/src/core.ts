@@ -22,9 +22,10 @@ import type {
 export interface RaftCore {
   /**
    * Advances logical time by one tick. Pass `isBeat` when the node's other groups send heartbeats
-   * on this tick: a leader then sends its own too, so that they all share one frame.
+   * on this tick: a leader then sends its own too, so that they all share one frame. Pass
+   * `mayHaveUnread` if the leader's messages may be waiting: this tick then starts no campaign.
    */
-  tick(isBeat?: boolean): void;
+  tick(isBeat?: boolean, mayHaveUnread?: boolean): void;
   /**
    * How many of the next ticks will produce no output. The driver may run those late and together,
    * but before any other input.

@@ -5,13 +5,16 @@
  * candidate for long:
  *
  * - In its first pre-vote round, a replica denies the pre-vote of a replica with an equal log and a
- *   lower id. Later rounds grant it, in case that replica is the only one that can win.
+ *   lower id. Later rounds grant it, in case that replica is the only one that can win. After a
+ *   failed election, it denies for twice as long as its last pre-vote took, because on slow links
+ *   a rival's request arrives many rounds later.
  * - A follower that grants a pre-vote postpones its own campaign by one heartbeat, once.
  */
 import { appendNoop } from './append.js';
 import { isLoneVoter, memberIds } from './configuration.js';
 import { hasLeaseGrant } from './lease.js';
-import { quorumReached, quorumVote } from './quorum.js';
+import { quorumReached, quorumVote, type VoteResult } from './quorum.js';
+import { ResponseGap } from './response-gap.js';
 import {
   becomeCandidate,
   becomeFollower,
@@ -22,14 +25,16 @@ import {
 } from './roles.js';
 import { checkHeldIndex, heldIndexOf, isUnanimous } from './rollback.js';
 import { send } from './send.js';
-import { couldServe, postponesCampaign } from './serving.js';
+import { couldServe, patienceTicksOf, postponesCampaign } from './serving.js';
 import type { RaftState } from './state.js';
+import type { Tally } from './tally.js';
 import type { ReplicaId, RequestVoteRequest, RequestVoteResponse, Term } from './types.js';
 
 /** Advances the election timer of a follower or candidate by one tick. */
-export function tickElection(state: RaftState): void {
+export function tickElection(state: RaftState, mayHaveUnread: boolean): void {
   if (state.paused.has(state.leaderId)) return;
   state.leaderSilentTicks += 1;
+  if (state.votes.isOpen) tickCampaign(state);
   // Pause the timer until the vote is durable. The vote does not count before then, and a new term
   // would only restart the wait for the disk.
   if (state.leaderId === 0 && !voteDurable(state)) return;
@@ -38,6 +43,7 @@ export function tickElection(state: RaftState): void {
   // The only voter need not wait for an election timeout.
   const alone = isLoneVoter(log.configuration, config.replicaId) && state.role === 'follower';
   if (!alone && state.electionElapsed < state.electionTimeout) return;
+  if (mayHaveUnread) return;
   if (canCampaign(state)) {
     if (state.promisedTicks > 0 || postponesCampaign(state)) return;
     preCampaign(state);
@@ -48,6 +54,16 @@ export function tickElection(state: RaftState): void {
   if (state.gone || log.mayBeVoter(config.replicaId)) return;
   resetElectionTimer(state);
   askWhetherGone(state, memberIds(log.configuration));
+}
+
+/**
+ * Repeats the vote requests at every heartbeat. Each restarts the timer of a replica that has voted
+ * for this one, which would otherwise begin the next term while slower votes are on their way.
+ */
+function tickCampaign(state: RaftState): void {
+  state.campaignTicks += 1;
+  if (state.role !== 'candidate' || !state.mayCampaign) return;
+  if (state.campaignTicks % state.config.heartbeatTicks === 0) requestVotes(state, false);
 }
 
 /**
@@ -99,8 +115,30 @@ export function forgetLeader(state: RaftState, leaderId: ReplicaId): void {
  * without waiting for their extended election timeouts.
  */
 export function stepDownWithoutQuorum(state: RaftState): void {
+  state.abandonedTicks = quorumSilentTicks(state);
   becomeFollower(state, state.currentTerm, 0);
   campaignSoon(state);
+}
+
+/** Whether a quorum has responded within the longest election timeout, or is known to be slow. */
+export function hasQuorum(state: RaftState): boolean {
+  const { config, log, progress } = state;
+  const isPresent = (id: ReplicaId): boolean => {
+    const peer = progress.get(id);
+    if (peer === undefined) return id === config.replicaId;
+    return peer.silentTicks < config.electionTicksMax + patienceTicksOf(state, peer);
+  };
+  return quorumReached(log.configuration, (id) => Number(isPresent(id))) === 1;
+}
+
+/**
+ * Handles a response to a heartbeat that this replica sent before it stepped down. The quorum was
+ * slow rather than gone, so in its next term this replica waits twice as long.
+ */
+export function handleLateResponse(state: RaftState): void {
+  if (state.abandonedTicks === 0) return;
+  state.responseGap = new ResponseGap(state.config.heartbeatTicks, state.abandonedTicks);
+  state.abandonedTicks = 0;
 }
 
 function campaignSoon(state: RaftState): void {
@@ -234,15 +272,18 @@ export function denyVote(state: RaftState, message: RequestVoteRequest): void {
  * pre-vote.
  */
 export function handleVoteResponse(state: RaftState, message: RequestVoteResponse): void {
-  const role = message.preVote ? 'preCandidate' : 'candidate';
-  const requestTerm: Term = message.preVote ? state.currentTerm + 1 : state.currentTerm;
-  if (state.role !== role || message.requestTerm !== requestTerm) return;
+  const { from, preVote, voteGranted } = message;
+  const tally = preVote ? state.preVotes : state.votes;
+  const requestTerm: Term = preVote ? state.currentTerm + 1 : state.currentTerm;
+  if (!tally.isOpen || message.requestTerm !== requestTerm) return;
   // A voter that grants a real vote must already be in the election's term.
-  if (!message.preVote && message.voteGranted && message.term !== requestTerm) return;
+  if (!preVote && voteGranted && message.term !== requestTerm) return;
   if (message.grantedAfterRollback === true) {
-    state.rolledBackVotes.add(message.from);
-  } else if (message.voteGranted || !state.votes.has(message.from)) {
-    state.votes.set(message.from, message.voteGranted);
+    tally.rolledBack.add(from);
+  } else if (voteGranted || preVote || !tally.votes.has(from)) {
+    // A vote is final, but a voter withdraws its pre-vote when it hears from a leader again.
+    tally.votes.set(from, voteGranted);
+    if (preVote) tally.rolledBack.delete(from);
   }
   decideElection(state);
 }
@@ -251,18 +292,20 @@ export function handleVoteResponse(state: RaftState, message: RequestVoteRespons
  * Tallies the votes. Called after each response, and when this replica's own vote becomes durable.
  */
 export function decideElection(state: RaftState): void {
-  if (state.role !== 'preCandidate' && state.role !== 'candidate') return;
-  const { votes, rolledBackVotes } = state;
-  const allAgree =
-    rolledBackVotes.size > 0 &&
-    isUnanimous(state, (id) => votes.get(id) === true || rolledBackVotes.has(id));
-  const result = allAgree ? 'won' : quorumVote(state.log.configuration, votes);
-  if (result === 'lost') {
-    becomeFollower(state, state.currentTerm, 0);
-  } else if (result === 'won') {
-    if (state.role === 'preCandidate') campaign(state, false);
-    else if (voteDurable(state)) lead(state);
+  if (resultOf(state, state.votes) === 'won') {
+    if (voteDurable(state)) lead(state);
+    return;
   }
+  const result = resultOf(state, state.role === 'preCandidate' ? state.preVotes : state.votes);
+  if (result === 'lost') becomeFollower(state, state.currentTerm, 0);
+  else if (result === 'won') campaign(state, false);
+}
+
+function resultOf(state: RaftState, { isOpen, rolledBack, votes }: Tally): VoteResult {
+  if (!isOpen) return 'pending';
+  const allAgree =
+    rolledBack.size > 0 && isUnanimous(state, (id) => votes.get(id) === true || rolledBack.has(id));
+  return allAgree ? 'won' : quorumVote(state.log.configuration, votes);
 }
 
 function lead(state: RaftState): void {
@@ -272,7 +315,7 @@ function lead(state: RaftState): void {
 
 function preCampaign(state: RaftState): void {
   becomePreCandidate(state);
-  requestVotes(state, true, false);
+  requestVotes(state, true);
   // The previous pre-vote was undecided, perhaps because this replica and the voters it knows have
   // all been removed. Ask the learners whether that is so: they may have been promoted since.
   if (state.preVoteRound > 1) askWhetherGone(state, state.log.configuration.learners);
@@ -280,11 +323,11 @@ function preCampaign(state: RaftState): void {
 }
 
 function campaign(state: RaftState, leadershipTransfer: boolean): void {
-  becomeCandidate(state);
-  requestVotes(state, false, leadershipTransfer);
+  becomeCandidate(state, leadershipTransfer);
+  requestVotes(state, false);
 }
 
-function requestVotes(state: RaftState, preVote: boolean, leadershipTransfer: boolean): void {
+function requestVotes(state: RaftState, preVote: boolean): void {
   const { log, config } = state;
   const { voters, votersOutgoing } = log.configuration;
   for (const id of new Set([...voters, ...votersOutgoing])) {
@@ -297,7 +340,7 @@ function requestVotes(state: RaftState, preVote: boolean, leadershipTransfer: bo
       preVote,
       lastLogIndex: log.lastIndex,
       lastLogTerm: log.lastTerm,
-      leadershipTransfer,
+      leadershipTransfer: !preVote && state.isTransferCampaign,
       heldIndex: heldIndexOf(state, id) || undefined,
     });
   }
@@ -330,13 +373,13 @@ function mayVoteInTerm(state: RaftState, message: RequestVoteRequest): boolean {
 }
 
 /**
- * Tie-breaker: in its first pre-vote round, the higher id wins between replicas with equal logs.
+ * Tie-breaker: in its first pre-vote rounds, the higher id wins between replicas with equal logs.
  */
 function winsTieBreak(state: RaftState, message: RequestVoteRequest): boolean {
   const { log, config } = state;
   return (
     state.role === 'preCandidate' &&
-    state.preVoteRound === 1 &&
+    state.preVoteRound <= state.tieBreakRounds &&
     message.lastLogIndex === log.lastIndex &&
     message.lastLogTerm === log.lastTerm &&
     config.replicaId > message.from

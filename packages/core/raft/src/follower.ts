@@ -4,7 +4,7 @@
  */
 import { trimTail } from './append.js';
 import { grantLease } from './lease.js';
-import { becomeFollower, resetElectionTimer } from './roles.js';
+import { becomeFollower, forgetFailedElections, resetElectionTimer } from './roles.js';
 import { checkHeartbeat, checkRejectedAppend } from './rollback.js';
 import { send } from './send.js';
 import { servableIndex } from './serving.js';
@@ -160,6 +160,7 @@ function acceptLeader(state: RaftState, from: ReplicaId): boolean {
   }
   state.adaptiveTimeout.recordLeaderContact(state.currentTerm, state.leaderSilentTicks);
   state.leaderSilentTicks = 0;
+  forgetFailedElections(state);
   resetElectionTimer(state);
   return true;
 }

@@ -59,6 +59,7 @@ export function checkState(state: RaftState): void {
 export function checkStateBounded(state: RaftState): void {
   checkCheap(state);
   checkOutstanding(state);
+  checkTallies(state);
   if (state.role === 'leader') checkLeader(state);
   else checkNoLeader(state);
 }
@@ -154,7 +155,6 @@ function checkLeader(state: RaftState): void {
     assert((item.state === 'snapshot') === item.pendingSnapshotIndex > 0, 'pending snapshot');
   }
   assert(state.termStartIndex > 0, 'a leader has appended its no-op');
-  assert(state.votes.size === 0, 'a leader counts no votes');
   let round = 0;
   for (const read of reads.sent) {
     assert(read.round >= round && read.round <= reads.round, 'sent reads ascend by round');
@@ -165,6 +165,13 @@ function checkLeader(state: RaftState): void {
   assert(pending <= config.pendingReadsMax, 'pending reads are bounded');
 }
 
+function checkTallies({ config, preVotes, role, votedFor, votes }: RaftState): void {
+  assert(preVotes.isOpen === (role === 'preCandidate'), 'only a pre-candidate counts pre-votes');
+  const isCampaigning = role === 'candidate' || role === 'preCandidate';
+  const mayCount = isCampaigning && votedFor === config.replicaId;
+  assert(mayCount || !votes.isOpen, "only this term's candidate counts votes");
+}
+
 function checkNoLeader(state: RaftState): void {
   const { reads } = state;
   const pending = reads.waiting.length + reads.unsent.length + reads.sent.length;
@@ -173,5 +180,4 @@ function checkNoLeader(state: RaftState): void {
   assert(state.transferTarget === 0, 'only a leader transfers leadership');
   assert(state.pendingChange === undefined, 'only a leader changes members');
   assert(state.termStartIndex === 0, 'only a leader has a term start');
-  assert(state.role !== 'follower' || state.votes.size === 0, 'a follower counts no votes');
 }

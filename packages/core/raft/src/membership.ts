@@ -11,9 +11,15 @@ import { maybeCommit } from './commit.js';
 import { changeConfiguration, isJoint, rejected } from './configuration.js';
 import { quorumReached } from './quorum.js';
 import { broadcastHeartbeats, confirmReads } from './read-index.js';
-import { mayVote } from './serving.js';
+import { isResponsive, mayVote } from './serving.js';
 import { ownTermCommitted, type RaftState } from './state.js';
-import type { Configuration, LogIndex, MembershipChange, MembershipResult } from './types.js';
+import type {
+  Configuration,
+  LogIndex,
+  MembershipChange,
+  MembershipResult,
+  ReplicaId,
+} from './types.js';
 
 type Outcome = ReturnType<typeof changeConfiguration> | MembershipResult;
 
@@ -50,13 +56,27 @@ export function maybeChangeMembers(state: RaftState): void {
   if (isAllowed) append(state, outcome.configuration);
 }
 
-/** Abandons the pending change after an election timeout. By then, dead voters show as silent. */
+/**
+ * Abandons the pending change after an election timeout, by when dead voters show as silent. It
+ * stays pending while its voters are responsive, because their responses are then on the way.
+ */
 export function tickChange(state: RaftState): void {
   const { pendingChange, config, adaptiveTimeout } = state;
   if (pendingChange === undefined) return;
   pendingChange.elapsedTicks += 1;
   if (pendingChange.elapsedTicks < config.electionTicksMax + adaptiveTimeout.ticks) return;
+  const outcome = outcomeOf(state, pendingChange.change, pendingChange.expectedIndex);
+  if (outcome.kind === 'changed' && areResponsive(state, outcome.configuration)) return;
   state.pendingChange = undefined;
+}
+
+function areResponsive(state: RaftState, configuration: Configuration): boolean {
+  const willRespond = (id: ReplicaId): boolean => {
+    const peer = state.progress.get(id);
+    if (peer === undefined) return id === state.config.replicaId;
+    return peer.repair === undefined && isResponsive(state, peer);
+  };
+  return quorumReached(configuration, (id) => Number(willRespond(id))) === 1;
 }
 
 function outcomeOf(state: RaftState, change: MembershipChange, expectedIndex: LogIndex): Outcome {

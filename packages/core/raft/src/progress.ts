@@ -1,5 +1,6 @@
 import { Inflights } from './inflights.js';
 import { entryBytes } from './log.js';
+import { ResponseGap } from './response-gap.js';
 import type { Entry, LogIndex, ProgressState, RaftConfig, ReplicaId, Term } from './types.js';
 
 const LEARNER_MESSAGES = 4;
@@ -44,6 +45,15 @@ export class Progress {
   #markIndex: LogIndex;
   #markTicks = 0;
   #lagTicks = Number.POSITIVE_INFINITY;
+  /**
+   * The duration of the previous round, but at most twice the value before, so that one outage does
+   * not look like slowness.
+   */
+  ackTicks = 0;
+  #gap: ResponseGap;
+  /** How long the first response may take. */
+  #firstResponseTicks = 0;
+  readonly #heartbeatTicks: number;
   /**
    * Invariant: matchIndex < nextIndex. matchIndex decreases only if the follower is found to have
    * lost entries.
@@ -113,7 +123,21 @@ export class Progress {
     this.replicaId = replicaId;
     this.nextIndex = nextIndex;
     this.#markIndex = nextIndex - 1;
+    this.#heartbeatTicks = config.heartbeatTicks;
+    this.#gap = new ResponseGap(config.heartbeatTicks);
     this.inflights = new Inflights(config.inflightAppendsMax, config.inflightBytesMax);
+  }
+
+  /** How long the member can be expected to stay silent. */
+  get gapTicks(): number {
+    return Math.max(this.#gap.ticks, this.hasResponded ? 0 : this.#firstResponseTicks);
+  }
+
+  /** Sets a new leader's estimates. Its election has taken a round trip and a voter's sync. */
+  expect(electionTicks: number, gapTicks: number): void {
+    this.ackTicks = electionTicks;
+    this.#firstResponseTicks = electionTicks;
+    this.#gap = new ResponseGap(this.#heartbeatTicks, gapTicks);
   }
 
   /**
@@ -195,6 +219,7 @@ export class Progress {
   tick(config: RaftConfig, isPaused: boolean = false): void {
     if (this.state !== 'snapshot') this.ticks += 1;
     this.#markTicks += 1;
+    this.#gap.tick();
     if (!this.hasVote) this.updateInflightLimit(config);
     this.appendsInTick = 0;
     this.roundsInTick = 0;
@@ -211,6 +236,13 @@ export class Progress {
   noteLag(lastIndex: LogIndex): void {
     if (this.matchIndex < this.#markIndex) return;
     this.#lagTicks = this.#markTicks;
+    this.ackTicks = Math.min(this.#markTicks, 2 * Math.max(this.ackTicks, this.#heartbeatTicks));
+    this.markEnd(lastIndex);
+  }
+
+  /** Begins the next round, unless one is running. Idle time belongs to no round. */
+  markEnd(lastIndex: LogIndex): void {
+    if (this.matchIndex < this.#markIndex) return;
     this.#markIndex = lastIndex;
     this.#markTicks = 0;
   }
@@ -230,6 +262,7 @@ export class Progress {
     // Ignore a follower that lost data until a quorum has confirmed this leader. It may have
     // forgotten a newer term, and must not keep a deposed leader in office.
     if (this.repair?.isConfirmed === false) return;
+    this.#gap.record(this.silentTicks);
     this.silentTicks = 0;
     this.hasResponded = true;
   }

@@ -1,6 +1,6 @@
 import type { Configuration, ReplicaId } from './types.js';
 
-type VoteResult = 'won' | 'lost' | 'pending';
+export type VoteResult = 'won' | 'lost' | 'pending';
 
 /**
  * The highest value that a majority of `voters` has reached. An empty set returns the maximum, so

@@ -3,6 +3,7 @@ import type { RaftCore } from './core.js';
 import {
   askWhetherGone,
   forgetLeader,
+  hasQuorum,
   quorumSilentTicks,
   setMayCampaign,
   stepDownWithoutQuorum,
@@ -89,11 +90,12 @@ export class Raft implements RaftCore {
     checkCheap(this.#state);
   }
 
-  tick(isBeat: boolean = false): void {
+  tick(isBeat: boolean = false, mayHaveUnread: boolean = false): void {
+    this.#state.responseGap.tick();
     this.#state.adaptiveTimeout.tick();
     tickLeaseGrant(this.#state);
     if (this.#state.role === 'leader') tickLeader(this.#state, isBeat);
-    else tickElection(this.#state);
+    else tickElection(this.#state, mayHaveUnread);
     checkCheap(this.#state);
   }
 
@@ -290,6 +292,7 @@ export class Raft implements RaftCore {
 /** One tick of the leader: CheckQuorum, transfer, heartbeats. */
 function tickLeader(state: RaftState, isBeat: boolean): void {
   for (const progress of state.progress.values()) {
+    progress.markEnd(state.log.lastIndex);
     progress.tick(state.config, state.paused.has(progress.replicaId));
   }
   // CheckQuorum (thesis section 6.2), evaluated on every tick. The limit is the longest election
@@ -297,7 +300,7 @@ function tickLeader(state: RaftState, isBeat: boolean): void {
   // causes no election.
   const silentTicks = quorumSilentTicks(state);
   state.adaptiveTimeout.recordQuorumSilence(silentTicks);
-  if (silentTicks >= state.config.electionTicksMax + state.adaptiveTimeout.ticks) {
+  if (silentTicks >= state.config.electionTicksMax && !hasQuorum(state)) {
     stepDownWithoutQuorum(state);
     return;
   }

@@ -127,7 +127,7 @@ function acknowledged(state: RaftState, progress: Progress, matchIndex: LogIndex
   const wasFull = progress.inflights.full;
   const advanced = progress.maybeMatch(matchIndex);
   const { log } = state;
-  progress.noteLag(log.lastIndex);
+  if (advanced) progress.noteLag(log.lastIndex);
   if (progress.state === 'probe') progress.becomeReplicate();
   else if (progress.state === 'snapshot' && progress.matchIndex >= log.baseIndex) {
     progress.becomeReplicate();

@@ -5,6 +5,11 @@ import { Progress } from './progress.js';
 import { newLease, type RaftState } from './state.js';
 import type { ReplicaId, Term } from './types.js';
 
+/** With default settings, a candidate then waits for up to 41 s. */
+const DOUBLINGS_MAX = 7;
+/** With default settings, 5 s. A pre-vote that took longer has waited for the end of an outage. */
+const TIE_BREAK_ROUNDS_MAX = 128;
+
 /**
  * Becomes a follower of `leaderId` (0 if unknown) in `term`. Only a former leader or candidate
  * resets its election timer. A term bump alone must not postpone a follower's campaign (Raft paper,
@@ -22,47 +27,64 @@ export function becomeFollower(state: RaftState, term: Term, leaderId: ReplicaId
   if (state.role === 'leader' || state.role === 'candidate') resetElectionTimer(state);
   state.role = 'follower';
   state.leaderId = leaderId;
-  state.votes.clear();
+  state.preVotes.close();
+  state.votes.close();
 }
 
-/** Starts a pre-vote round, which changes neither term nor vote (thesis section 9.6). */
+/**
+ * Starts a pre-vote round, which changes neither term nor vote (thesis section 9.6). The grants of
+ * earlier rounds still count, because slow voters may never respond within the same round.
+ */
 export function becomePreCandidate(state: RaftState): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
+  if (state.role === 'candidate') state.timedOutElections += 1;
+  if (state.role === 'preCandidate') state.preVotes.forgetDenials();
+  else state.preVotes.open(state.config.replicaId);
   state.role = 'preCandidate';
   state.leaderId = 0;
   state.campaignDeferred = false;
   state.preVoteRound += 1;
-  state.rolledBackVotes.clear();
-  state.votes.clear();
-  state.votes.set(state.config.replicaId, true);
   state.electionElapsed = 0;
   state.electionTimeout = state.config.heartbeatTicks;
 }
 
-/** Increments the term and votes for this replica (Raft paper, section 5.2). */
-export function becomeCandidate(state: RaftState): void {
+/**
+ * Increments the term and votes for this replica (Raft paper, section 5.2). Each election that has
+ * timed out doubles the timeout, until it covers the slowest vote that the election needs.
+ */
+export function becomeCandidate(state: RaftState, isTransfer: boolean): void {
   assert(state.role !== 'leader', 'a leader does not campaign');
   state.role = 'candidate';
   state.currentTerm += 1;
   state.verifiedIndex = 0;
   state.votedFor = state.config.replicaId;
   state.leaderId = 0;
-  state.votes.clear();
-  state.votes.set(state.config.replicaId, true);
+  state.campaignTicks = 0;
+  state.tieBreakRounds = Math.min(Math.max(1, 2 * state.preVoteRound - 1), TIE_BREAK_ROUNDS_MAX);
+  state.isTransferCampaign = isTransfer;
   resetElectionTimer(state);
+  const doublings = Math.min(state.timedOutElections, DOUBLINGS_MAX);
+  state.electionTimeout +=
+    (state.electionTimeout - state.adaptiveTimeout.ticks) * (2 ** doublings - 1);
+  state.votes.open(state.config.replicaId);
 }
 
 /** Becomes leader of currentTerm. The caller appends the term's no-op (Raft paper, section 8). */
 export function becomeLeader(state: RaftState): void {
-  assert(state.role === 'candidate', 'only a candidate becomes leader');
+  assert(state.votes.isOpen, "only this term's candidate becomes leader");
   assert(state.durableTerm === state.currentTerm, 'a leader has a durable term');
   state.role = 'leader';
   state.leaderId = state.config.replicaId;
-  state.votes.clear();
+  state.preVotes.reset();
+  state.votes.close();
   state.preVoteRound = 0;
+  forgetFailedElections(state);
   state.heartbeatElapsed = 0;
   state.progress.clear();
   syncProgress(state);
+  for (const progress of state.progress.values()) {
+    progress.expect(state.campaignTicks, state.responseGap.ticks);
+  }
 }
 
 /**
@@ -84,6 +106,12 @@ export function syncProgress(state: RaftState): void {
   if (!state.progress.has(state.transferTarget)) clearTransfer(state);
 }
 
+/** Called when a leader is known, so that the next failover begins with the shortest timeouts. */
+export function forgetFailedElections(state: RaftState): void {
+  state.timedOutElections = 0;
+  state.tieBreakRounds = 1;
+}
+
 export function clearTransfer(state: RaftState): void {
   state.transferTarget = 0;
   state.transferElapsed = 0;
@@ -99,7 +127,8 @@ export function resetElectionTimer(state: RaftState): void {
   state.electionTimeout = timeout + state.adaptiveTimeout.ticks;
   state.campaignDeferred = false;
   state.campaignPostponed = false;
-  if (state.rolledBackVotes.size > 0) state.rolledBackVotes.clear();
+  state.preVotes.reset();
+  state.votes.reset();
   state.preVoteRound = 0;
 }
 

@@ -8,6 +8,7 @@
  */
 import { isLoneVoter } from './configuration.js';
 import type { Progress } from './progress.js';
+import { quorumReached } from './quorum.js';
 import type { RaftState } from './state.js';
 import type { LogIndex, ReplicaId } from './types.js';
 
@@ -26,10 +27,15 @@ export function ablePeers(state: RaftState): Progress[] {
     .sort((a, b) => rank(a) - rank(b) || b.matchIndex - a.matchIndex);
 }
 
-export function isResponsive({ config, adaptiveTimeout }: RaftState, progress: Progress): boolean {
-  return (
-    progress.hasResponded && progress.silentTicks < config.electionTicksMin + adaptiveTimeout.ticks
-  );
+/** The ticks that a leader adds to its timeouts for this peer: enough for twice its usual gap. */
+export function patienceTicksOf(state: RaftState, progress: Progress): number {
+  const slowTicks = Math.round(2 * progress.gapTicks) - state.config.electionTicksMin;
+  return Math.max(state.adaptiveTimeout.ticks, slowTicks);
+}
+
+export function isResponsive(state: RaftState, progress: Progress): boolean {
+  const silentTicksMax = state.config.electionTicksMin + patienceTicksOf(state, progress);
+  return progress.hasResponded && progress.silentTicks < silentTicksMax;
 }
 
 export function isReadyToLead(state: RaftState, progress: Progress): boolean {
@@ -50,7 +56,13 @@ export function mayVote(state: RaftState, replicaId: ReplicaId): boolean {
   const progress = state.progress.get(replicaId);
   if (progress?.state !== 'replicate' || !isReadyToLead(state, progress)) return false;
   if (progress.ticks >= config.learnerTicksMax) return true;
-  return progress.isWithin(config.electionTicksMin + adaptiveTimeout.ticks, log.lastIndex);
+  // Where every commit is slow, a learner that is no slower delays nothing.
+  const quorumTicks = -quorumReached(
+    log.configuration,
+    (id) => -(state.progress.get(id)?.ackTicks ?? 0),
+  );
+  const lagTicksMax = Math.max(config.electionTicksMin + adaptiveTimeout.ticks, 2 * quorumTicks);
+  return progress.isWithin(lagTicksMax, log.lastIndex);
 }
 
 /** Whether this replica could serve requests immediately if it became leader now. */

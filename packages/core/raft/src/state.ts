@@ -3,6 +3,8 @@ import { assert } from './errors.js';
 import { Log } from './log.js';
 import type { Progress } from './progress.js';
 import { Random } from './random.js';
+import { ResponseGap } from './response-gap.js';
+import { Tally } from './tally.js';
 import type {
   Fetch,
   HeldIndex,
@@ -149,10 +151,24 @@ export interface RaftState {
   campaignPostponed: boolean;
   /** Consecutive pre-vote rounds without contact to a leader; 0 = none. */
   preVoteRound: number;
+  /** For how many of those rounds this replica denies rivals with a lower id (see election.ts). */
+  tieBreakRounds: number;
+  /** Invariant: open only on a pre-candidate. */
+  readonly preVotes: Tally;
   /**
-   * Votes in the current campaign, including this replica's own. Empty on followers and leaders.
+   * The votes of currentTerm. Invariant: open only on a candidate, and on a pre-candidate that has
+   * been this term's candidate, which late votes can still elect.
    */
-  readonly votes: Map<ReplicaId, boolean>;
+  readonly votes: Tally;
+  /** Ticks since this replica last became a candidate, until the election is decided. */
+  campaignTicks: number;
+  isTransferCampaign: boolean;
+  /** How many of this replica's elections have timed out since it last knew a leader. */
+  timedOutElections: number;
+  /** The quorum's silence after which this replica has stepped down, until a late response. */
+  abandonedTicks: number;
+  /** The gap that this replica expects of every peer when it begins to lead. */
+  responseGap: ResponseGap;
   mayCampaign: boolean;
   isStopping: boolean;
   declinesLeadership: boolean;
@@ -178,11 +194,6 @@ export interface RaftState {
   lostIndex: LogIndex;
   /** The latest term in which a heartbeat has checked this process's log for a rollback. */
   checkedTerm: Term;
-  /**
-   * Voters that support the latest campaign but have lost entries. Their votes count only if all
-   * voters agree.
-   */
-  readonly rolledBackVotes: Set<ReplicaId>;
   /** Positive if a leader's log contradicts the entry committed here at this index. */
   conflictIndex: LogIndex;
 
@@ -258,7 +269,14 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     campaignDeferred: false,
     campaignPostponed: false,
     preVoteRound: 0,
-    votes: new Map(),
+    tieBreakRounds: 1,
+    preVotes: new Tally(),
+    votes: new Tally(),
+    campaignTicks: 0,
+    isTransferCampaign: false,
+    timedOutElections: 0,
+    abandonedTicks: 0,
+    responseGap: new ResponseGap(config.heartbeatTicks),
     mayCampaign: true,
     isStopping: false,
     declinesLeadership: false,
@@ -270,7 +288,6 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     ownHeldIndex: 0,
     lostIndex: 0,
     checkedTerm: 0,
-    rolledBackVotes: new Set(),
     conflictIndex: 0,
     progress: new Map(),
     heartbeatElapsed: 0,

@@ -1,8 +1,8 @@
 import { isGone, isMember } from './configuration.js';
 import type { Progress } from './progress.js';
 import { ownTermCommitted, type RaftState } from './state.js';
-import { transferBlocksProposals } from './transfer.js';
-import type { ProgressStatus, RaftStatus } from './types.js';
+import { transferBlocksProposals, transferTicksMax } from './transfer.js';
+import type { ProgressStatus, RaftStatus, ReplicaId } from './types.js';
 
 /** Returns a copy of the externally visible state. O(members). */
 export function status(state: RaftState): RaftStatus {
@@ -34,11 +34,17 @@ export function status(state: RaftState): RaftStatus {
         !isMember(log.configuration, config.replicaId)),
     transferTarget: state.transferTarget,
     handingOver: transferBlocksProposals(state),
+    transferTicksMax: transferTicksMax(state),
     lostIndex: state.lostIndex,
-    rolledBackVoters: state.lostIndex > 0 ? [config.replicaId] : [...state.rolledBackVotes],
+    rolledBackVoters: rolledBackVoters(state),
     conflictIndex: state.conflictIndex,
     progress: [...state.progress.values()].map((one) => progressStatus(state, one)),
   };
+}
+
+function rolledBackVoters({ config, lostIndex, preVotes, votes }: RaftState): ReplicaId[] {
+  if (lostIndex > 0) return [config.replicaId];
+  return [...(preVotes.rolledBack.size > 0 ? preVotes : votes).rolledBack];
 }
 
 export function progressStatus(state: RaftState, progress: Progress): ProgressStatus {
@@ -52,6 +58,7 @@ export function progressStatus(state: RaftState, progress: Progress): ProgressSt
     appliedIndex: progress.appliedIndex,
     silentTicks,
     appendSilentTicks,
+    ackTicks: progress.ackTicks,
     // A voter being demoted still votes while the configuration is joint.
     learner: learners.includes(replicaId) && !votersOutgoing.includes(replicaId),
     rolledBack: progress.repair !== undefined,

@@ -4,6 +4,7 @@ import { isGone, isMember } from './configuration.js';
 import {
   denyVote,
   handleGone,
+  handleLateResponse,
   handlePreVote,
   handleRequestVote,
   handleTimeoutNow,
@@ -106,6 +107,7 @@ function dispatch(state: RaftState, message: Exclude<Message, GoneNotice>): void
       handleHeartbeat(state, message);
       break;
     case 'heartbeatResponse':
+      if (state.role !== 'leader') handleLateResponse(state);
       if (trackRepair(state, message)) maybeCommit(state);
       handleHeartbeatResponse(state, message);
       maybeChangeMembers(state);

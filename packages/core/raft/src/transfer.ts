@@ -5,9 +5,15 @@
  */
 import { clearTransfer } from './roles.js';
 import { send } from './send.js';
-import { ablePeers, isReadyToLead, isResponsive } from './serving.js';
+import { ablePeers, isReadyToLead, isResponsive, patienceTicksOf } from './serving.js';
 import type { RaftState } from './state.js';
 import type { ReplicaId, TransferResult } from './types.js';
+
+/**
+ * A slow target gets the time of this many acknowledgements in addition. It may have to finish one
+ * sync and make another, and then TimeoutNow and its vote request make a round trip.
+ */
+const SLOW_ACKS = 3;
 
 /** Starts transferring leadership to `to`, which must be a voter in the latest configuration. */
 export function transferLeadership(state: RaftState, to: ReplicaId): TransferResult {
@@ -65,11 +71,19 @@ export function tickTransfer(state: RaftState): void {
 function catchesUp(state: RaftState): boolean {
   const progress = state.progress.get(state.transferTarget);
   if (progress === undefined || !isResponsive(state, progress)) return false;
-  return state.transferElapsed < state.config.electionTicksLimit;
+  return state.transferElapsed < state.config.electionTicksLimit + SLOW_ACKS * progress.ackTicks;
 }
 
-function ticksLeft({ config, adaptiveTimeout, transferElapsed }: RaftState): number {
-  return config.electionTicksMax + adaptiveTimeout.ticks - transferElapsed;
+/** For how long a transfer to `to` may block proposals. A silent target gets no time to sync. */
+export function transferTicksMax(state: RaftState, to: ReplicaId = state.transferTarget): number {
+  const progress = state.progress.get(to);
+  if (progress === undefined) return 0;
+  const slowTicks = isResponsive(state, progress) ? SLOW_ACKS * progress.ackTicks : 0;
+  return state.config.electionTicksMax + patienceTicksOf(state, progress) + slowTicks;
+}
+
+function ticksLeft(state: RaftState, to: ReplicaId = state.transferTarget): number {
+  return transferTicksMax(state, to) - state.transferElapsed;
 }
 
 /**
@@ -89,6 +103,6 @@ function sendTimeoutNow(state: RaftState, to: ReplicaId): void {
   const term = state.currentTerm;
   // The message expires after half of the transfer's remaining time, which leaves the other half
   // for the target's campaign.
-  const validTicks = Math.floor(ticksLeft(state) / 2);
+  const validTicks = Math.max(0, Math.floor(ticksLeft(state, to) / 2));
   send(state, { kind: 'timeoutNowRequest', from, to, term, validTicks, clusterTime: 0 });
 }

@@ -452,6 +452,8 @@ export interface ProgressStatus {
   readonly silentTicks: number;
   /** Ticks since the member last acknowledged an append. */
   readonly appendSilentTicks: number;
+  /** How long the member has lately taken to acknowledge an entry. */
+  readonly ackTicks: number;
   readonly learner: boolean;
   /**
    * Whether the member has lost entries that it acknowledged. It counts towards no quorum until it
@@ -502,6 +504,8 @@ export interface RaftStatus {
   readonly transferTarget: ReplicaId;
   /** The transfer target has caught up, and proposals are rejected until the transfer ends. */
   readonly handingOver: boolean;
+  /** For how long the transfer in progress may block proposals, or 0 without one. */
+  readonly transferTicksMax: number;
   /**
    * An index that this replica acknowledged and then lost because its storage was rolled back.
    * Otherwise 0.

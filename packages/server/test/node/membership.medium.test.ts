@@ -51,7 +51,7 @@ class Leading {
 
 function peer(replicaId: ReplicaId): ProgressStatus {
   const place = { state: 'replicate', matchIndex: 9, nextIndex: 10 } as const;
-  return { replicaId, ...place, silentTicks: 0, appendSilentTicks: 0, learner: false };
+  return { replicaId, ...place, silentTicks: 0, appendSilentTicks: 0, ackTicks: 0, learner: false };
 }
 
 async function ended(

@@ -501,6 +501,7 @@ const groupView: GroupView = {
     removed: false,
     transferTarget: 0,
     handingOver: false,
+    transferTicksMax: 0,
     progress: [],
   },
   leader,

@@ -17,7 +17,7 @@ const POLL_MS = 50;
  */
 const TRANSFER_CHECKS_MAX = 30;
 /**
- * A leader transfer lasts longer when the leader has extended its adaptive election timeout. Each
+ * A leader transfer lasts longer when the leader has found its quorum or its target slow. Each
  * 10 ms tick of extension allows this many more 50 ms checks, enough for a clock at half speed.
  */
 const CHECKS_PER_TICK = 0.4;
@@ -91,10 +91,11 @@ class ServiceCheck {
       this.#transferring.delete(node);
       return;
     }
-    const { handingOver, patienceTicks } = replica.raft.status();
+    const { handingOver, transferTicksMax } = replica.raft.status();
     const checks = handingOver ? (this.#transferring.get(node) ?? 0) + 1 : 0;
     this.#transferring.set(node, checks);
-    const checksMax = TRANSFER_CHECKS_MAX + CHECKS_PER_TICK * patienceTicks;
+    const extraTicks = Math.max(0, transferTicksMax - replica.config.electionTicksMax);
+    const checksMax = TRANSFER_CHECKS_MAX + CHECKS_PER_TICK * extraTicks;
     if (checks <= checksMax || cluster?.host.stalled !== false) return;
     const who = replicaName(nodeId, this.#group);
     this.#fail(`${who} blocked writes for ${checks * POLL_MS} ms during a leader transfer`);

@@ -19,6 +19,7 @@ function peers(...matchIndexes: readonly number[]): ProgressStatus[] {
     nextIndex: matchIndex + 1,
     silentTicks: 0,
     appendSilentTicks: 0,
+    ackTicks: 0,
     learner: false,
   }));
 }

@@ -28,6 +28,7 @@ function leading(replicas: readonly ReplicaPlace[]): NodeView {
     learner: false,
     silentTicks: 3,
     appendSilentTicks: 3,
+    ackTicks: 0,
   };
   const groups = view.groups.map((one) => {
     return { ...one, group: 2, raft: { ...one.raft, progress: [progress] } };

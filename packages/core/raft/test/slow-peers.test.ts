@@ -1,0 +1,206 @@
+// Peers that are slow all the time delay elections and transfers, but never prevent them.
+import { describe, expect, it } from '@jest/globals';
+import { configuration, grant, ofKind, raftConfig, restored, Single } from './support/fixtures.js';
+import {
+  appendSuccess,
+  heartbeat,
+  heartbeatResponse,
+  voteRequest,
+  voteResponse,
+} from './support/messages.js';
+
+/** The adaptive timeout is off, so that it hides nothing. */
+const replica = (voters = [1, 2, 3], id = 1): Single =>
+  new Single(raftConfig(id, { electionTicksLimit: 32 }), restored(configuration(voters)));
+const roleOf = (node: Single): string => node.raft.status().role;
+
+/** Wins a pre-vote with the grant of replica 2. */
+function campaign(node: Single): Single {
+  while (roleOf(node) !== 'preCandidate') node.tick();
+  node.step(grant(2, 1, node.raft.status().currentTerm, true));
+  return node;
+}
+
+/** Counts the ticks for which the replica keeps its role. */
+function ticksInRole(node: Single): number {
+  const role = roleOf(node);
+  let ticks = 0;
+  for (; roleOf(node) === role; ticks += 1) node.tick();
+  return ticks;
+}
+
+describe('a pre-candidate', () => {
+  it('counts grants that arrive in different rounds', () => {
+    const node = campaign(replica([1, 2, 3, 4, 5]));
+    node.tick(50);
+    node.step(grant(3, 1, 0, true));
+    expect(roleOf(node)).toBe('candidate');
+  });
+
+  it('does not count a grant that its voter has withdrawn', () => {
+    const node = campaign(replica([1, 2, 3, 4, 5]));
+    node.step(voteResponse(2, 0, { preVote: true, requestTerm: 1, voteGranted: false }));
+    node.step(grant(3, 1, 0, true));
+    expect(roleOf(node)).toBe('preCandidate');
+  });
+});
+
+it('after a split vote on slow links, the higher id denies its rival for a round trip', () => {
+  const node = replica([1, 2, 3], 3);
+  const grantsRival = (): unknown => {
+    const messages = node.step(voteRequest(2, { from: 2, to: 3, preVote: true }));
+    return ofKind(messages, 'requestVoteResponse')[0]?.voteGranted;
+  };
+  node.tickToPreVote();
+  node.tick(100);
+  node.step(grant(2, 3, 0, true));
+  ticksInRole(node);
+  node.tick(100);
+  expect(grantsRival()).toBe(false);
+  node.tick(110);
+  expect(grantsRival()).toBe(true);
+});
+
+describe('a candidate', () => {
+  it('is elected by a vote that arrives after its timeout', () => {
+    const node = campaign(replica());
+    node.tick(500);
+    expect(roleOf(node)).toBe('preCandidate');
+    node.step(grant(2, 1, 1, false));
+    expect(node.raft.status()).toMatchObject({ role: 'leader', currentTerm: 1 });
+  });
+
+  it('does not add late votes to pre-votes', () => {
+    const node = campaign(replica([1, 2, 3, 4, 5]));
+    node.step(grant(3, 1, 0, true));
+    node.tick(50);
+    node.step(grant(2, 1, 1, true));
+    node.step(grant(3, 1, 1, false));
+    expect(node.raft.status()).toMatchObject({ role: 'preCandidate', currentTerm: 1 });
+  });
+
+  it('keeps its voter from campaigning while its own vote is synced', () => {
+    const [node, voter] = [replica(), replica([1, 2, 3], 2)];
+    node.tickToPreVote();
+    node.raft.step(grant(2, 1, 0, true));
+    for (let ticks = 0; ticks < 300; ticks += 1) {
+      for (const message of node.take().messages) if (message.to === 2) voter.step(message);
+      node.raft.tick();
+      voter.tick();
+      expect(roleOf(voter)).toBe('follower');
+    }
+  });
+
+  it('releases its voters once its host forbids it to campaign', () => {
+    const node = campaign(replica());
+    node.raft.setMayCampaign(false);
+    expect(ofKind(node.tick(16), 'requestVoteRequest')).toEqual([]);
+  });
+
+  it('doubles its timeout after each election that timed out, until it knows a leader', () => {
+    const node = replica();
+    for (const factor of [1, 2, 4, 8]) {
+      const ticks = ticksInRole(campaign(node));
+      expect(ticks).toBeGreaterThanOrEqual(20 * factor);
+      expect(ticks).toBeLessThanOrEqual(32 * factor);
+    }
+    node.step(voteRequest(5, { from: 3 }));
+    expect(ticksInRole(node)).toBeLessThanOrEqual(32);
+    node.step(heartbeat(5, { from: 3 }));
+    expect(ticksInRole(campaign(node))).toBeLessThanOrEqual(32);
+  });
+});
+
+describe('a leader', () => {
+  const elected = (node: Single, afterTicks = 0): Single => {
+    campaign(node).tick(afterTicks);
+    node.step(grant(2, 1, node.raft.status().currentTerm, false));
+    return node;
+  };
+
+  it('waits for the first response twice as long as its election took', () => {
+    expect(ticksInRole(elected(replica(), 300))).toBeGreaterThanOrEqual(600);
+    const node = elected(replica(), 300);
+    node.step(heartbeatResponse(2, 1));
+    node.step(heartbeatResponse(3, 1));
+    expect(ticksInRole(node)).toBe(32);
+  });
+
+  it('waits twice as long after stepping down for a quorum that was only late', () => {
+    const node = replica();
+    for (const ticksMin of [32, 64, 128, 256]) {
+      expect(ticksInRole(elected(node))).toBeGreaterThanOrEqual(ticksMin);
+      node.step(heartbeatResponse(2, node.raft.status().currentTerm));
+    }
+  });
+
+  it('waits no longer after stepping down for a quorum that was gone', () => {
+    const node = replica();
+    for (let terms = 0; terms < 4; terms += 1) expect(ticksInRole(elected(node))).toBe(32);
+  });
+
+  it('learns that one follower is slow from its gaps, but not from one outage', () => {
+    const node = elected(replica());
+    const mayTransferAfter = (ticks: number): boolean => {
+      node.step(heartbeatResponse(3, 1, 0, 1));
+      for (let left = ticks; left > 0; left -= 1) {
+        node.tick();
+        node.step(heartbeatResponse(2, 1));
+      }
+      return node.raft.ablePeers().some(({ replicaId }) => replicaId === 3);
+    };
+    const answers = Array.from({ length: 8 }, () => mayTransferAfter(300));
+    expect(answers.slice(0, 2)).toEqual([false, false]);
+    expect(answers.at(-1)).toBe(true);
+  });
+
+  it('gives a slow target the time of its acknowledgements, unless it falls silent', () => {
+    const transferTicks = (responding: number): number => {
+      const node = elected(replica());
+      const beat = (from: number): void => {
+        node.tick();
+        node.step(heartbeatResponse(from, 1));
+      };
+      for (let index = 1; index < 9; index += 1) {
+        if (index > 1) node.raft.propose([new Uint8Array(1)]);
+        for (let left = 100; left > 0; left -= 1) beat(2);
+        node.step(appendSuccess(2, 1, index));
+      }
+      expect(node.raft.transferLeadership(2)).toBe('started');
+      let ticks = 0;
+      for (; node.raft.status().handingOver; ticks += 1) beat(responding);
+      return ticks;
+    };
+    expect(transferTicks(2)).toBe(32 + 3 * 100);
+    expect(transferTicks(3)).toBe(32);
+  });
+
+  it('does not take an idle or absent follower for one with a slow disk', () => {
+    const node = elected(replica());
+    const pass = (ticks: number): void => {
+      for (let left = ticks; left > 0; left -= 1) {
+        node.tick();
+        node.step(heartbeatResponse(2, 1));
+      }
+    };
+    for (let index = 1; index < 9; index += 1) {
+      node.step(appendSuccess(2, 1, index));
+      pass(500);
+      node.raft.propose([new Uint8Array(1)]);
+      node.settle();
+    }
+    node.step(appendSuccess(3, 1, 9));
+    const [idle, absent] = node.raft.status().progress.map(({ ackTicks }) => ackTicks);
+    expect(idle).toBeLessThanOrEqual(1);
+    expect(absent).toBe(8);
+  });
+});
+
+it('a tick after which messages may be unread starts no campaign, and ends none', () => {
+  const node = replica();
+  for (let ticks = 0; ticks < 100; ticks += 1) node.raft.tick(false, true);
+  expect(roleOf(node)).toBe('follower');
+  node.tick();
+  node.raft.tick(false, true);
+  expect(roleOf(node)).toBe('preCandidate');
+});
