@@ -53,8 +53,8 @@ export const hostMutants: readonly Mutant[] = [
     name: 'campaign-after-stall',
     breaks: 'after a pause, a node campaigns before reading the messages that arrived',
     test: 'does not campaign before it has drained its sockets',
-    find: 'if (lateTicks > STALL_TICKS) {',
-    put: 'if (lateTicks < 0) {',
+    find: 'if (lateTicks > STALL_TICKS &&',
+    put: 'if (lateTicks < 0 &&',
   },
   {
     name: 'settled-before-applied',

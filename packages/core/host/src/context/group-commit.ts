@@ -92,6 +92,16 @@ export class GroupCommit {
     return ++this.#stallChecks >= STALL_CHECKS_MIN && this.isOverdue(syncMs);
   }
 
+  /**
+   * Whether the write is overdue even for this disk. After two slow writes in a row, the disk is
+   * known to be slow, and the next write gets twice their time in addition.
+   */
+  isHung(syncMs: number): boolean {
+    const before = (back: number): number =>
+      this.#durationsMs[(this.#writeCount - back) % DURATIONS_KEPT] ?? 0;
+    return this.isOverdue(syncMs + 2 * Math.min(before(1), before(2)));
+  }
+
   /** Leaves out time in which the event loop was blocked, and so could not see a write complete. */
   excuse(ms: number): void {
     this.#sinceMs = Math.min(this.#sinceMs + ms, this.#nowMs());

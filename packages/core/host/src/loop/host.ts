@@ -78,8 +78,9 @@ interface HostPorts {
 }
 
 /**
- * After a stall, no replica may campaign for this many loop iterations, so that queued heartbeats
- * are read first.
+ * After a stall, no replica starts a campaign for this many loop iterations, so that queued
+ * heartbeats are read first. The tick after those may always start one, because on an overloaded
+ * machine every tick follows a stall.
  */
 const QUIET_TURNS = 2;
 /** A backlog is applied for as long as the rest of an iteration took, up to this limit. */
@@ -103,13 +104,16 @@ export class Host {
   #ticks = 0;
   #beatAtMs = 0;
   #quietTurns = 0;
+  #wasTickQuiet = false;
   /** When the replicas last stopped applying and serving, if they had work left. */
   #yieldedAtMs: number | undefined;
   #stalled = false;
   #stallCount = 0;
+  /** Like `#stalled`, but false for a disk that is only as slow as it has been lately. */
+  #rejectsWrites = false;
   /**
-   * Whether the disk is too slow or too full for this node to campaign. Reaching the configured WAL
-   * size limit does not count here, although it sets `#stalled`.
+   * Whether the disk is hung or too full for this node to campaign. Reaching the configured WAL
+   * size limit does not count here, although it sets `#rejectsWrites`.
    */
   #cannotLead = false;
   /** Whether one replica has all slots, so that the others are idle. */
@@ -195,7 +199,7 @@ export class Host {
     return this.#replicas.failures;
   }
 
-  /** Whether the disk is too slow or too full to accept proposals. */
+  /** Whether a write to the disk is overdue, or the disk is full. */
   get stalled(): boolean {
     return this.#stalled;
   }
@@ -356,7 +360,7 @@ export class Host {
     const more = this.pauses.step() || isTickDue || hasReceived;
     const busySinceMs = this.#ports.clock.nowMs();
     const sentEntries = this.#replicas.each((replica) => {
-      replica.propose(this.#stalled, busySinceMs);
+      replica.propose(this.#rejectsWrites, busySinceMs);
       return replica.takeReady();
     });
     // The host stopped during this iteration. Send and write nothing, because the WAL may be about
@@ -387,8 +391,8 @@ export class Host {
     this.#yieldedAtMs = hasWork ? clock.nowMs() : undefined;
     this.#longRuns.step();
     const more = this.#ports.onTurn() || hasWork || hasMore;
-    if (this.#quietTurns > 0) this.#endQuietTurn();
-    if (more) this.wake();
+    if (this.#quietTurns > 0) this.#quietTurns -= 1;
+    if (more || this.#quietTurns > 0) this.wake();
     this.#ticker.sleep(this.#maySleep && !this.#scheduled ? this.#idleTicks() : 0);
     this.#maySleep = this.#ticker.isAsleep;
   }
@@ -434,10 +438,7 @@ export class Host {
     this.#maySleep = true;
     const lateTicks = isDue ? this.#ticker.take() : 0;
     this.#ports.observer?.ticked?.(lateTicks * this.#ports.config.tickMs);
-    if (lateTicks > STALL_TICKS) {
-      this.#quietTurns = QUIET_TURNS;
-      this.#setMayCampaign();
-    }
+    if (lateTicks > STALL_TICKS && !this.#wasTickQuiet) this.#quietTurns = QUIET_TURNS;
     const isBehind = isDue && this.#ticker.isDue;
     this.pauses.tick();
     this.#fitLog();
@@ -462,21 +463,11 @@ export class Host {
     const isOverdue = tickedAtMs - this.#beatAtMs >= 2 * heartbeatTicks * tickMs;
     const isBeat = this.replicas.size > 1 && (isOverdue || this.#ticks % heartbeatTicks === 0);
     if (isBeat) this.#beatAtMs = tickedAtMs;
+    this.#wasTickQuiet = this.#quietTurns > 0;
     this.#replicas.each(({ raft }) => {
-      raft.tick(isBeat);
+      raft.tick(isBeat, this.#wasTickQuiet);
       return false;
     });
-  }
-
-  #endQuietTurn(): void {
-    this.#quietTurns -= 1;
-    if (this.#quietTurns === 0) this.#setMayCampaign();
-    else this.wake();
-  }
-
-  #setMayCampaign(): void {
-    const may = this.#quietTurns === 0 && !this.#cannotLead;
-    for (const replica of this.replicas.values()) replica.setMayCampaign(may);
   }
 
   #fitLog(): void {
@@ -492,16 +483,18 @@ export class Host {
       return;
     }
     const waitingMs = Math.round(this.commit.waitingMs());
+    const { slowSyncMs } = this.#ports.config;
+    const isSlow = this.commit.checkForStall(slowSyncMs);
     // A node at its WAL size limit may still campaign, because it may have the newest log and so be
     // the only node that can win.
-    const unfit =
-      this.commit.checkForStall(this.#ports.config.slowSyncMs) || state === 'waitingForSpace';
-    const stalled = unfit || state !== 'ready';
+    const unfit = (isSlow && this.commit.isHung(slowSyncMs)) || state === 'waitingForSpace';
+    const stalled = isSlow || state !== 'ready';
+    this.#rejectsWrites = unfit || state !== 'ready';
     for (const replica of this.replicas.values()) replica.setLogFull(state === 'full');
-    if (stalled && this.replicas.size > 0) this.#transferLeaderships();
+    if (stalled) this.#transferLeaderships(state === 'ready' ? waitingMs / 2 : Infinity);
     if (unfit !== this.#cannotLead) {
       this.#cannotLead = unfit;
-      this.#setMayCampaign();
+      for (const replica of this.replicas.values()) replica.setMayCampaign(!unfit);
     }
     if (stalled === this.#stalled) return;
     this.#stalled = stalled;
@@ -512,16 +505,19 @@ export class Host {
 
   /**
    * Moves leadership off this node because its disk has stalled. The target must be a voter that
-   * recently acknowledged an append.
+   * recently acknowledged an append, within `ackMsMax`. Otherwise equally slow nodes would pass
+   * the leadership around, and never commit a write.
    */
-  #transferLeaderships(): void {
-    const ticks = this.#ports.config.slowSyncMs / this.#ports.config.tickMs;
+  #transferLeaderships(ackMsMax: number): void {
+    const { slowSyncMs, tickMs } = this.#ports.config;
     for (const replica of this.replicas.values()) {
       if (!replica.leads) continue;
       const { lastIndex, transferTarget } = replica.raft.status();
       if (transferTarget !== 0) continue;
       const voters = replica.raft.ablePeers().filter((one) => !one.learner && one.matchIndex > 0);
-      const to = voters.find((peer) => peer.appendSilentTicks < ticks);
+      const to = voters.find(({ ackTicks, appendSilentTicks }) => {
+        return appendSilentTicks * tickMs < slowSyncMs && ackTicks * tickMs <= ackMsMax;
+      });
       if (to !== undefined) replica.raft.transferLeadership(to.replicaId);
       // The followers of an idle group need an entry to show that their disks work.
       else if (this.#cannotLead && voters.some((peer) => peer.matchIndex === lastIndex)) {

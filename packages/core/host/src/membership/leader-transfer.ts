@@ -1,6 +1,6 @@
 /**
  * A leader transfer requested by an operator (thesis section 3.10). It is a single attempt that
- * ends even if the target fails. Writes pause for at most an election timeout and then resume.
+ * ends even if the target fails. Writes pause for a limited time and then resume.
  */
 
 import { Code } from '@cashe/codec';

@@ -18,6 +18,9 @@ import type { ReplicaView } from '../context/replica-context.js';
 import type { PeerIdentity, ReplicaAddress } from '../ports.js';
 import { nextLeaderMove, TransferBackoff } from './leader-rebalance.js';
 
+/** A successor may take this much longer to acknowledge than twice the quickest peer. */
+const SLOWER_TICKS_MAX = 32;
+
 interface RebalancerParts {
   /** This node's meta group replica id. */
   readonly self: ReplicaId;
@@ -89,7 +92,11 @@ export class LeaderRebalancer {
     const voters = replica.raft
       .ablePeers()
       .filter(({ appliedIndex = appliedMin, learner }) => !learner && appliedIndex >= appliedMin);
-    const nodes = voters.flatMap(({ replicaId }) => peers.byReplica({ group, replicaId }) ?? []);
+    // A slow node would block writes during the transfer, and might soon give the shard up again.
+    const quickest = Math.min(...replica.raft.ablePeers().map(({ ackTicks }) => ackTicks));
+    const ackTicksMax = isCordoned ? Infinity : 2 * quickest + SLOWER_TICKS_MAX;
+    const quick = voters.filter(({ ackTicks }) => ackTicks <= ackTicksMax);
+    const nodes = quick.flatMap(({ replicaId }) => peers.byReplica({ group, replicaId }) ?? []);
     const willing = nodes.filter(({ cordoned, leaving, nodeUid }) => {
       return !cordoned && !leaving && !this.#backoff.has(nodeUid, isCordoned);
     });

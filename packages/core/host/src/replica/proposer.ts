@@ -149,8 +149,8 @@ export class Proposer {
     if (result.kind === 'notLeader') {
       this.writes.reject(built, Code.NOT_LEADER, 'this node is not the leader');
     } else {
-      // Hold the entries until the in-memory log can shrink or the leader transfer ends (at most
-      // one election timeout). The queue behind them is bounded.
+      // Hold the entries until the in-memory log can shrink or the leader transfer ends. The queue
+      // behind them is bounded.
       this.#held = built;
     }
     return 0;

@@ -302,8 +302,9 @@ export class Snapshots implements ReplicaSnapshots {
   #take(): void {
     const { store, raft, group } = this.#replica;
     const index = store.appliedIndex;
-    // A snapshot must never cover entries that are not yet durable on this node.
-    if (index > raft.status().persistedIndex) return;
+    // The entries need not be durable yet, and under steady writes never all are on a disk that is
+    // slower than the quorum's. The snapshot counts only once its marker is, which follows them in
+    // the WAL.
     const meta = raft.snapshotMeta(index);
     this.#taking = true;
     this.#takingIndex = index;

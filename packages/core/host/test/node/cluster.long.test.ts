@@ -235,18 +235,18 @@ describe('a paused process', () => {
     const [stopped] = others as [SimNode];
     await client.write(leader, [set('a', '1')]);
     const { term } = leader.replica;
-    const may: boolean[] = [];
+    const quiet: unknown[] = [];
     const { raft } = stopped.replica;
-    const real = raft.setMayCampaign.bind(raft);
-    raft.setMayCampaign = (value) => {
-      may.push(value);
-      real(value);
-    };
+    const real = raft.tick.bind(raft);
     stopped.pause();
     await sim.time.run(3_000);
+    raft.tick = (isBeat, mayHaveUnread) => {
+      quiet.push(mayHaveUnread);
+      real(isBeat, mayHaveUnread);
+    };
     stopped.resume();
     await sim.time.run(500);
-    expect(may).toEqual([false, true]);
+    expect(quiet.slice(0, 3)).toEqual([true, true, false]);
     expect(sim.leader()?.replica.term).toBe(term);
   });
 

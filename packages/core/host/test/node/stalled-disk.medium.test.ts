@@ -1,3 +1,4 @@
+import { Code } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { grouped, IN_1, leaderOf } from '../support/groups.js';
 import { set } from '../support/host-client.js';
@@ -10,4 +11,19 @@ it('a node whose disk stalls also hands over the groups that are idle', async ()
   await one.write(await leaderOf(sim, 1), [set(IN_1, 'x')]);
   await sim.time.run(1_500);
   expect((await leaderOf(sim, 0)).nodeId).not.toBe(stalled.nodeId);
+});
+
+it('disks that are all slow take every write, and keep their leader', async () => {
+  const { sim, one } = await grouped();
+  await sim.time.run(3_000);
+  for (const node of sim.nodes) node.syncMs = 1_200;
+  const write = async () => one.write(await leaderOf(sim, 1), [set(IN_1, 'x')]);
+  for (let count = 0; count < 8; count++) await write();
+  const leader = await leaderOf(sim, 1);
+  const first = write();
+  await sim.time.run(1_100);
+  expect(leader.cluster.host.stalled).toBe(true);
+  const responses = await Promise.all([first, write()]);
+  expect(responses.map(({ code }) => code)).toEqual([Code.OK, Code.OK]);
+  expect(await leaderOf(sim, 1)).toBe(leader);
 });
