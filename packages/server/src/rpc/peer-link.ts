@@ -204,8 +204,18 @@ export class PeerLink {
     });
   }
 
+  /**
+   * Most attempts are short, so that the end of a partition is noticed soon. Some are long, because
+   * a slow link or a busy peer would miss the short timeout every time.
+   */
+  #timeoutMs(shortMs: number): number {
+    return (this.#attempts + 1) % LONG_ATTEMPT_PERIOD === 0
+      ? LONG_ATTEMPT_FACTOR * shortMs
+      : shortMs;
+  }
+
   #probe(target: DialTarget): void {
-    const cancel = probe(target, this.#options.limits.probeTimeoutMs, (result) => {
+    const cancel = probe(target, this.#timeoutMs(this.#options.limits.probeTimeoutMs), (result) => {
       if (result === 'accepted') {
         this.#connect(target);
         return;
@@ -231,7 +241,7 @@ export class PeerLink {
     const { nodeId } = this.peer;
     const client = createPeerClient(target, this.#options, { nodeId });
     const stream = openStream(client, 'appendEntries');
-    const timer = scheduler.after(limits.connectTimeoutMs, () =>
+    const timer = scheduler.after(this.#timeoutMs(limits.connectTimeoutMs), () =>
       this.#onEnd(stream, 'connection timed out'),
     );
     readMessages(stream, limits.messageBytesMax, (bytes) => this.#onFrame(stream, bytes));
@@ -377,6 +387,9 @@ export class PeerLink {
 
 /** Backoff starts after this many consecutive short-lived connections. */
 const LOSSES_MAX = 3;
+/** One in this many consecutive attempts has longer timeouts, by this factor. */
+const LONG_ATTEMPT_PERIOD = 5;
+const LONG_ATTEMPT_FACTOR = 3;
 
 function endAttempt({ timer, stream, client }: Attempt): void {
   timer.cancel();
