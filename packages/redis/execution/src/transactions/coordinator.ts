@@ -60,6 +60,11 @@ const SPAN_BYTES_TARGET: number = 256 * 1024;
  */
 const TIMEOUT_MS_MIN = 500;
 const TIMEOUT_MS_MAX = 8_000;
+/**
+ * The limit grows by this many acknowledgements of the slowest node. A shard commits the entries
+ * that it has in flight and then its part, and each can wait for one sync and make another.
+ */
+const SLOW_ACKS = 4;
 /** Transactions that need an unreachable shard are sent back to their clients after this long. */
 const RETRY_MS = 20;
 /**
@@ -201,7 +206,7 @@ export class Coordinator implements SpanRole {
       this.#timeoutMs *= 2;
       run.untilMs = this.#nowMs + this.#timeoutMs;
     } else if (phase === 'preparing' && (isLate || (awaited.size === 0 && span.size > 0))) {
-      if (awaited.size > 0) this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX);
+      if (awaited.size > 0) this.#timeoutMs = Math.min(2 * this.#timeoutMs, this.#timeoutMsMax);
       if (span.learnsFailures()) this.#finish(run);
       else this.#enter(run, 'prepared');
     } else if (phase === 'prepared') {
@@ -235,6 +240,12 @@ export class Coordinator implements SpanRole {
 
   get #nowMs(): number {
     return this.#context.pauses.unpausedClockMs();
+  }
+
+  get #timeoutMsMax(): number {
+    const { config, raft } = this.#replica;
+    const ackTicks = Math.max(0, ...raft.status().progress.map((peer) => peer.ackTicks));
+    return TIMEOUT_MS_MAX + SLOW_ACKS * ackTicks * config.tickMs;
   }
 
   #nextId(): SpanId {
@@ -343,7 +354,7 @@ export class Coordinator implements SpanRole {
       if (done === undefined) return;
       if (response === undefined && group > 0) this.#unreachable.set(group, 0);
       if (response === undefined && this.#nowMs - startedMs > this.#timeoutMs / 2) {
-        this.#timeoutMs = Math.min(2 * this.#timeoutMs, TIMEOUT_MS_MAX);
+        this.#timeoutMs = Math.min(2 * this.#timeoutMs, this.#timeoutMsMax);
       }
       done(response);
       this.#context.wake();
@@ -444,7 +455,7 @@ export class Coordinator implements SpanRole {
     if (this.#nowMs < (this.#unreachable.get(group) ?? 0)) return;
     this.#unreachable.set(group, this.#nowMs + 2 * RETRY_MS);
     const call = encodeCall({ kind: 'finish', id: { term: 0, number: 0 }, committed: [] });
-    this.#context.callLeader(group, call, TIMEOUT_MS_MIN, (response) => {
+    this.#context.callLeader(group, call, TIMEOUT_MS_MAX, (response) => {
       if (response !== undefined) this.#unreachable.delete(group);
     });
   }
@@ -498,7 +509,7 @@ export class Coordinator implements SpanRole {
   #call(run: Run, group: number, call: SpanCall, done: Respond): void {
     const { phase } = run;
     run.awaited.add(group);
-    const timeoutMs = TIMEOUT_MS_MAX + transferMs(run.bytes);
+    const timeoutMs = this.#timeoutMsMax + transferMs(run.bytes);
     this.#context.callLeader(group, encodeCall(call), timeoutMs, (response) => {
       if (run.phase !== phase || !run.awaited.delete(group)) return;
       if (response === undefined) this.#unreachable.set(group, 0);

@@ -53,7 +53,7 @@ type Context = SpanCallbacks &
  * inquiry takes a detour around a broken link.
  */
 const INQUIRY_MS = 100;
-const INQUIRY_TIMEOUT_MS = 1_000;
+const INQUIRY_TIMEOUT_MS = 8_000;
 /** A warning is logged after this many inquiries. */
 const INQUIRIES_UNTIL_WARNING = 50;
 /** The room for recency hints in the entry with a decision. */

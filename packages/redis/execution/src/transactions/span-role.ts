@@ -51,6 +51,7 @@ export interface SpanReplica extends ReplicaView<'commitEntry'> {
   readonly access: AccessGuard;
   readonly caching: Pick<ReplicaCaching, 'keyFeed'>;
   readonly commands: ReplicaCommands;
+  readonly config: { readonly tickMs: number };
   readonly hasKeys: boolean;
   readonly limits: DerivedLimits;
   readonly longWrites: LongWrites;
