@@ -58,7 +58,7 @@ async function replay({ plan, trace, minimiseRuns }: ReplayCommand): Promise<num
 }
 
 async function searchSeeds(command: SearchCommand): Promise<number> {
-  const { jobs, keepGoing, shardCount, recovery, memory, minimiseRuns } = command;
+  const { jobs, keepGoing, shardCount, recovery, memory, slow, minimiseRuns } = command;
   const threads = Array.from({ length: jobs === 1 ? 0 : jobs }, () => new ThreadRunner());
   const inThreads = threads.map(
     (thread): Runner =>
@@ -86,6 +86,7 @@ async function searchSeeds(command: SearchCommand): Promise<number> {
     recovery,
     memory,
     configuration: command.configuration,
+    slow,
     onReport,
   });
   say(progress.line(performance.now()));

@@ -13,6 +13,7 @@ export const usage = `usage: sim --seed N [--trace] [--minimise] [--skip-faults 
    --recovery   check the recovery from a fault while calls arrive at a fixed rate
    --memory     check evictions and expiry in a cache that is filled and resharded
    --configuration   check edits of the nodes' options among commands and crashes
+   --slow       check elections and other work while disks, links or event loops stay slow
        --minimise-runs R   runs spent shrinking a failure (default 80; 0 disables)`;
 
 /** Seeds are 32-bit integers. */
@@ -40,6 +41,7 @@ export interface SearchCommand {
   readonly recovery: boolean;
   readonly memory: boolean;
   readonly configuration: boolean;
+  readonly slow: boolean;
   /** Number of shards. If undefined, each seed chooses its own. */
   readonly shardCount: number | undefined;
   readonly minimiseRuns: number;
@@ -72,6 +74,7 @@ const OPTIONS = {
   recovery: { type: 'boolean' },
   memory: { type: 'boolean' },
   configuration: { type: 'boolean' },
+  slow: { type: 'boolean' },
   groups: { type: 'string' },
   from: { type: 'string' },
   jobs: { type: 'string' },
@@ -90,6 +93,7 @@ const SEARCH: readonly Name[] = [
   'recovery',
   'memory',
   'configuration',
+  'slow',
 ];
 /** The options that each mode accepts. Any other option is a usage error. */
 const TAKES: Readonly<Record<string, readonly Name[]>> = {
@@ -105,6 +109,7 @@ const TAKES: Readonly<Record<string, readonly Name[]>> = {
     'recovery',
     'memory',
     'configuration',
+    'slow',
     'groups',
   ] as Name[],
   seeds: SEARCH,
@@ -156,6 +161,7 @@ function replayOf(values: Values): ReplayCommand {
     recovery: values.recovery === true,
     memory: values.memory === true,
     configuration: values.configuration === true,
+    slow: values.slow === true,
     steady: values.steady === true,
     shardCount: groupsOf(values),
   };
@@ -175,6 +181,7 @@ function searchOf(values: Values): SearchCommand {
     recovery: values.recovery === true,
     memory: values.memory === true,
     configuration: values.configuration === true,
+    slow: values.slow === true,
     keepGoing: values['keep-going'] === true,
     shardCount: groupsOf(values),
     minimiseRuns: minimiseRunsOf(values),

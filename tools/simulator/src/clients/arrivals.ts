@@ -21,7 +21,14 @@ import type { CallRecord } from './call-record.js';
 import { SimClient } from './client.js';
 import { UnaryClient, UnaryFronts } from './unary-client.js';
 
-export type CallType = 'set' | 'get' | 'script' | 'readScript' | 'mset' | 'invalidate';
+export type CallType =
+  | 'set'
+  | 'get'
+  | 'script'
+  | 'readScript'
+  | 'mset'
+  | 'spanScript'
+  | 'invalidate';
 
 export interface Traffic {
   readonly perSecond: number;
@@ -97,10 +104,9 @@ export class Arrivals {
   }
 
   /** Makes one call now. */
-  arrive(): void {
+  arrive(type: CallType = this.#random.pick(this.#traffic.types)): void {
     const random = this.#random;
     const { nodes, time } = this.#world;
-    const type = random.pick(this.#traffic.types);
     const way = random.pick(this.#traffic.ways);
     const timeoutMs = random.pick(this.#traffic.timeoutsMs);
     const arrival: Arrival = { description: `${type} (${way})`, atMs: time.nowMs, timeoutMs };
@@ -155,7 +161,12 @@ export class Arrivals {
       return { op: opFor.execute(key, script('EVAL', ['SET', key, value])), writes: [key] };
     }
     const other = `${key}b`;
-    const request = requestOf(['MSET', key, value, other, value]);
+    const sets = JSON.stringify([key, other].map((one) => ['SET', one, value]));
+    const request = requestOf(
+      type === 'mset'
+        ? ['MSET', key, value, other, value]
+        : ['EVAL', 'script', '2', key, other, sets],
+    );
     return { op: opFor.execute(COORDINATOR_KEY, request), writes: [key, other] };
   }
 }

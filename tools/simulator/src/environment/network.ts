@@ -29,6 +29,8 @@ export class Network {
   readonly dropped: Map<MessageClass, number> = new Map();
   /** The Raft groups whose messages are all lost. */
   readonly muted: Set<number> = new Set();
+  /** The delay that a slow link adds to each message between its node and another. */
+  readonly linkMs: Map<string, number> = new Map();
   readonly #time: VirtualTime;
   readonly #random: SeededRandom;
   readonly #cut = new Set<string>();
@@ -44,6 +46,10 @@ export class Network {
   latencyMs(): number {
     const { latencyMinMs, latencyMaxMs } = this.conditions;
     return this.#random.between(latencyMinMs, latencyMaxMs);
+  }
+
+  betweenMs(from: string, to: string): number {
+    return this.latencyMs() + (this.linkMs.get(from) ?? 0) + (this.linkMs.get(to) ?? 0);
   }
 
   isCut(from: string, to: string): boolean {
@@ -111,7 +117,7 @@ export class Network {
       const isLate = this.#random.chance(delay);
       if (isLate) this.counts.delayed += 1;
       const lateMs = isLate ? this.#random.between(0, delayMaxMs) : 0;
-      this.#time.after(this.latencyMs() + lateMs, run);
+      this.#time.after(this.betweenMs(from, to) + lateMs, run);
     }
   }
 

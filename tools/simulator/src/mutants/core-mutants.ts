@@ -128,7 +128,7 @@ export const coreMutants: readonly Mutant[] = [
     name: 'no-check-quorum',
     breaks: 'a leader that cannot reach a quorum does not step down',
     test: 'steps down after an election timeout without a quorum',
-    find: 'if (silentTicks >= state.config.electionTicksMax + state.adaptiveTimeout.ticks) {',
+    find: 'if (silentTicks >= state.config.electionTicksMax && !hasQuorum(state)) {',
     put: 'if (state.log.lastIndex < 0) {',
   },
   {

@@ -26,6 +26,7 @@ import { pauseMutants } from './pause-mutants.js';
 import { readMutants } from './read-mutants.js';
 import { regressionMutants } from './regression-mutants.js';
 import { rollbackMutants } from './rollback-mutants.js';
+import { slownessMutants } from './slowness-mutants.js';
 import { spanMutants } from './span-mutants.js';
 import { sqlMutants } from './sql-mutants.js';
 import { storeMutants } from './store-mutants.js';
@@ -55,6 +56,7 @@ export const mutants: readonly Mutant[] = [
   ...earlyRoundMutants,
   ...partMutants,
   ...pauseMutants,
+  ...slownessMutants,
   ...watchMutants,
   ...clientMutants,
   ...orderMutants,

@@ -28,6 +28,15 @@ const FORWARD_QUIET_MS = 4_000;
 /** A snapshot transfer that makes no progress for this long is aborted, unless it is finishing. */
 const TRANSFER_STALL_MS = 1_000;
 const NOTICE_MS_MAX = 50;
+/** These mirror the server's `rpc/options.ts` and `rpc/forward-connection.ts`. */
+const REAL_STALL_MS = 10_000;
+const REAL_GRACE_MS = 1_000;
+const REAL_REMAINING_MS = 5_000;
+
+function realTimeoutMs(call: ForwardedCall): number {
+  const timed = 'batch' in call ? call.batch : call;
+  return ('remainingMs' in timed ? timed.remainingMs : REAL_REMAINING_MS) + REAL_GRACE_MS;
+}
 
 interface Sent {
   readonly group: number;
@@ -188,8 +197,10 @@ export class SimTransport implements Transport {
       settle(undefined);
       left();
     };
-    world.time.after(FORWARD_LOST_MS, () => {
-      if (call.kind !== 'read' || hasReplied || !stillThere()) giveUp();
+    const { hasRealTimeouts } = world.swarm;
+    const lostMs = hasRealTimeouts ? realTimeoutMs(call) : FORWARD_LOST_MS;
+    world.time.after(lostMs, () => {
+      if (hasRealTimeouts || call.kind !== 'read' || hasReplied || !stillThere()) giveUp();
       else world.time.after(FORWARD_QUIET_MS, giveUp);
     });
     // A stream delivers a request at most once, so ignore network duplicates.
@@ -309,9 +320,12 @@ class Transfer {
         return;
       }
       const bytes = chunk?.slice();
-      this.#world.time.after(this.#world.network.latencyMs(), () => {
-        this.#to.enter(() => this.#arrive(bytes));
-      });
+      this.#world.time.after(
+        this.#world.network.betweenMs(this.#from.nodeId, this.#to.nodeId),
+        () => {
+          this.#to.enter(() => this.#arrive(bytes));
+        },
+      );
     });
   }
 
@@ -342,7 +356,8 @@ class Transfer {
 
   #watch(): void {
     const seen = this.#progress;
-    this.#world.time.after(TRANSFER_STALL_MS, () => {
+    const stallMs = this.#world.swarm.hasRealTimeouts ? REAL_STALL_MS : TRANSFER_STALL_MS;
+    this.#world.time.after(stallMs, () => {
       if (this.#isOver) return;
       if (seen === this.#progress && !this.#isFinishing) this.#end(false);
       else this.#watch();

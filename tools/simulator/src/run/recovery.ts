@@ -22,6 +22,8 @@ export interface Result {
 export interface Simulation extends World {
   pass(ms: number): Promise<void>;
   until(done: () => boolean, withinMs: number, what: string): Promise<void>;
+  poll(done: () => boolean, withinMs: number, what: string): Promise<void>;
+  hasConverged(): boolean;
   verify(records: readonly CallRecord[]): Promise<void>;
   result(): Result;
 }

@@ -6,6 +6,7 @@ import { steadyLoad } from '../cli/steady-load.js';
 import type { SeededRandom } from '../environment/random.js';
 import { memorySwarm } from './memory.js';
 import { recoverySwarm } from './recovery.js';
+import { slowSwarm } from './slow.js';
 import { type Swarm, swarmOf, withStrandedLeaders } from './swarm.js';
 import { configurationSwarm } from './swarm-configuration.js';
 import { withSharding, withSlotHash } from './swarm-sharding.js';
@@ -33,6 +34,8 @@ export interface RunPlan {
   readonly memory: boolean;
   /** Check edits of the nodes' configuration; see configuration.ts. */
   readonly configuration: boolean;
+  /** Check that a cluster works while some nodes stay slow; see slow.ts. */
+  readonly slow: boolean;
 }
 
 export function planOf(seed: number): RunPlan {
@@ -48,6 +51,7 @@ export function planOf(seed: number): RunPlan {
     recovery: false,
     memory: false,
     configuration: false,
+    slow: false,
   };
 }
 
@@ -56,6 +60,7 @@ function drawnSwarm(random: SeededRandom, plan: RunPlan): Swarm {
   if (plan.configuration) return configurationSwarm(random, steadyLoad(drawn));
   if (plan.memory) return memorySwarm(random, steadyLoad(drawn));
   if (plan.recovery) return recoverySwarm(random, steadyLoad(drawn));
+  if (plan.slow) return slowSwarm(random, steadyLoad(drawn));
   if (plan.steady) return steadyLoad(drawn);
   return withStrandedLeaders(random, withSlotHash(plan.seed, withSharding(random, drawn)));
 }
@@ -79,6 +84,7 @@ export function replayOptions(plan: RunPlan): string {
   if (plan.recovery) words.push('--recovery');
   if (plan.memory) words.push('--memory');
   if (plan.configuration) words.push('--configuration');
+  if (plan.slow) words.push('--slow');
   if (plan.steady) words.push('--steady');
   if (plan.shardCount !== undefined) words.push(`--groups ${plan.shardCount}`);
   if (plan.skipFaults.size > 0) words.push(`--skip-faults ${formatRanges(plan.skipFaults)}`);

@@ -5,6 +5,7 @@ import { runRecovery } from './recovery.js';
 import { planOf, type RunPlan } from './run-plan.js';
 import { describeSharding, type RunStats } from './run-stats.js';
 import { Simulation, type SimulationResult, type Tracer } from './simulation.js';
+import { runSlow } from './slow.js';
 import type { Swarm } from './swarm.js';
 
 export type SeedResult = { readonly seed: number; readonly swarm: Swarm } & (
@@ -42,6 +43,7 @@ export async function runPlan(plan: RunPlan, tracer?: Tracer): Promise<SeedResul
 function runWorkload(plan: RunPlan, simulation: Simulation): Promise<SimulationResult> {
   if (plan.configuration) return runConfiguration(simulation);
   if (plan.memory) return runMemory(simulation);
+  if (plan.slow) return runSlow(simulation);
   return plan.recovery ? runRecovery(simulation) : simulation.run();
 }
 

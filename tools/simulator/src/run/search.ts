@@ -11,6 +11,7 @@ interface SearchOptions {
   readonly recovery?: boolean;
   readonly memory?: boolean;
   readonly configuration?: boolean;
+  readonly slow?: boolean;
   readonly onReport: (report: RunReport) => void;
 }
 
@@ -24,6 +25,7 @@ export async function search(options: SearchOptions): Promise<readonly RunReport
     recovery = false,
     memory = false,
     configuration = false,
+    slow = false,
     onReport,
   } = options;
   const failed: RunReport[] = [];
@@ -31,7 +33,8 @@ export async function search(options: SearchOptions): Promise<readonly RunReport
     while (keepGoing || failed.length === 0) {
       const seed = nextSeed();
       if (seed === undefined) return;
-      const report = await run({ ...planOf(seed), shardCount, recovery, memory, configuration });
+      const workloads = { recovery, memory, configuration, slow };
+      const report = await run({ ...planOf(seed), shardCount, ...workloads });
       onReport(report);
       if (report.failure !== undefined) failed.push(report);
     }

@@ -184,7 +184,7 @@ export class Simulation implements World {
     clients.stop();
     const leaderMs =
       LEADER_WITHIN_MS + (this.groups.meta.canon.hasLeaders ? 0 : BOOTSTRAP_REQUEST_MS);
-    await this.#poll(() => this.#hasLeaders(), leaderMs, 'a leader');
+    await this.poll(() => this.#hasLeaders(), leaderMs, 'a leader');
     await this.until(() => clients.openCalls === 0, SETTLE_WITHIN_MS, 'responses to all calls');
     await this.#untilInOrder(operator);
     const haveEnded = (): boolean => !this.#transfers.isInFlight();
@@ -233,7 +233,7 @@ export class Simulation implements World {
     };
     while (!done()) {
       const enough = missing() - CAUGHT_UP_ENTRIES_MIN;
-      await this.#poll(() => done() || missing() < enough, withinMs, what);
+      await this.poll(() => done() || missing() < enough, withinMs, what);
     }
   }
 
@@ -251,7 +251,7 @@ export class Simulation implements World {
   }
 
   /** Like `until`, for a condition that is too costly to evaluate after every event. */
-  #poll(done: () => boolean, withinMs: number, what: string | (() => string)): Promise<void> {
+  poll(done: () => boolean, withinMs: number, what: string | (() => string)): Promise<void> {
     let nextMs = 0;
     const isDone = (): boolean => {
       if (this.time.nowMs < nextMs) return false;
@@ -263,7 +263,7 @@ export class Simulation implements World {
 
   /** Final checks: all replicas must converge and the whole client history must be valid. */
   async verify(records: readonly CallRecord[]): Promise<void> {
-    await this.#poll(() => this.#hasConverged(), CONVERGENCE_WITHIN_MS, 'convergence');
+    await this.poll(() => this.hasConverged(), CONVERGENCE_WITHIN_MS, 'convergence');
     this.groups.checkReplicas(this.nodes);
     this.groups.checkStores(this.nodes);
     this.groups.checkDeleted();
@@ -387,7 +387,7 @@ export class Simulation implements World {
     await links.heal();
   }
 
-  #hasConverged(): boolean {
+  hasConverged(): boolean {
     const members = runningMembers(this.nodes);
     return this.groups.all.every(({ group }) => {
       const last = currentLeader(members, group)?.replicaOf(group)?.raft.status().lastIndex;

@@ -95,6 +95,8 @@ export interface Swarm extends WorkloadSwarm, TimingSwarm {
   readonly rejectedNoticed: boolean;
   /** Fraction of lost messages that are reported to the sender's host. */
   readonly lossReported: number;
+  /** Whether a silent forward or snapshot takes as long to fail as in production. */
+  readonly hasRealTimeouts?: boolean;
   /** Number of clients that watch all keys. */
   readonly watcherCount: number;
   /** Number of clients that run transactions. */

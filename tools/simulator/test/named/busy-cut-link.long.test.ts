@@ -1,5 +1,5 @@
-// A stall ends a replica's pre-vote, so on a busy machine a replica that is cut off from its leader
-// changes its role more often than a call can make the round trip over a detour.
+// On a busy machine, a replica that is cut off from its leader can change its role more often than
+// a call can make the round trip over a detour.
 import { expect, it, jest } from '@jest/globals';
 import { currentLeader } from '../../src/node/members.js';
 import { connectSdk, startSdk } from '../support/sdk-scenario.js';
