@@ -41,7 +41,7 @@ module.exports = {
     '^@cashe/host/(blocking|executor|quotas)$': '<rootDir>/packages/core/host/src/$1.ts',
     '^@cashe/frontend/([^/]+)$': '<rootDir>/packages/frontend/src/$1.ts',
     '^@cashe/port/info$': '<rootDir>/packages/redis/port/src/commands/info/text.ts',
-    '^@cashe/port/options$': '<rootDir>/packages/redis/port/src/options.ts',
+    '^@cashe/port/(options|rdb-export)$': '<rootDir>/packages/redis/port/src/$1.ts',
     '^@cashe/execution/blocking$': '<rootDir>/packages/redis/execution/src/blocking.ts',
     '^@cashe/proto/([^/]+)$': '<rootDir>/packages/proto/src/gen/$1.ts',
     '^@cashe/server/config$': '<rootDir>/packages/server/src/config/index.ts',

@@ -4,8 +4,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import {
-  clientImportedByNodes,
   deepImports,
+  dependencyChains,
   forbiddenImports,
   importCycles,
   packageCycles,
@@ -73,8 +73,9 @@ describe('imports', () => {
     expect(redisLoadedByCore(repository)).toEqual([]);
   });
 
-  it('let a node run without the client', () => {
-    expect(clientImportedByNodes(repository)).toEqual([]);
+  it('let the server and the client be installed without each other', () => {
+    expect(dependencyChains(repository, 'server', 'client')).toEqual([]);
+    expect(dependencyChains(repository, 'client', 'server')).toEqual([]);
   });
 
   it('cross packages only by the names the exports maps give', () => {

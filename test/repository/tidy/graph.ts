@@ -64,8 +64,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
   [
     'port',
     new RegExp(
-      '^(node:|@cashe/(engine|frontend|' +
-        '(codec(/failures)?|commands|execution|host|migration/export|proto)$))',
+      '^(node:|@cashe/(engine|frontend|' + '(codec(/failures)?|commands|execution|host|proto)$))',
     ),
   ],
   [
@@ -80,7 +79,7 @@ const allowedImports: ReadonlyMap<string, RegExp> = new Map([
     'cli',
     new RegExp(
       '^(?!@cashe/(?!client(?!/parts)|codec|engine|migration|server/|' +
-        '(commands|host|proto|store)$))',
+        '(commands|host|port/rdb-export|proto|store)$))',
     ),
   ],
   [
@@ -237,22 +236,20 @@ export function redisLoadedByCore(repository: Repository): string[] {
 }
 
 /**
- * The imports through which a node's sources reach the client, types included. The importer in
- * `migration` is a client, so only those of its files count that a node imports.
+ * The chains of package.json files through which `from` depends on `to`. Imports need no check of
+ * their own, because a source may import only what its package declares.
  */
-export function clientImportedByNodes(repository: Repository): string[] {
-  const edges = new Map<string, Edge[]>(repository.sources.map(({ file }) => [file, []]));
-  for (const edge of edgesOf(repository)) edges.get(edge.source.file)?.push(edge);
-  const ofNode = /^packages\/(server|(core|redis)\/(?!migration\/)[^/]+)\/src\//;
-  const reached = new Set([...edges.keys()].filter((file) => ofNode.test(file)));
-  const offenders: string[] = [];
-  for (const file of reached) {
-    for (const edge of edges.get(file) ?? []) {
-      if (edge.import.specifier.startsWith('@cashe/client')) offenders.push(describeEdge(edge));
-      else if (edge.target !== undefined) reached.add(edge.target);
+export function dependencyChains(repository: Repository, from: string, to: string): string[] {
+  const chains = new Map([[from, from]]);
+  const found: string[] = [];
+  for (const [name, chain] of chains) {
+    for (const dependency of repository.manifests.get(name)?.dependencies ?? []) {
+      const next = dependency.replace('@cashe/', '');
+      if (next === to) found.push(`${chain} → ${to}`);
+      else if (next !== dependency && !chains.has(next)) chains.set(next, `${chain} → ${next}`);
     }
   }
-  return offenders;
+  return found;
 }
 
 /** Exports that no other file (tests included) imports; what an entry exports is public. */

@@ -1,7 +1,7 @@
 // Each tidy rule must report a violating snippet and accept a similar valid one.
 import {
-  clientImportedByNodes,
   deepImports,
+  dependencyChains,
   forbiddenImports,
   importCycles,
   packageCycles,
@@ -249,17 +249,20 @@ describe('forbiddenImports', () => {
   });
 });
 
-describe('clientImportedByNodes', () => {
+describe('dependencyChains', () => {
   it.each([
-    ['./export.js', ['packages/redis/migration/src/export.ts:1 imports @cashe/client']],
-    ['./other.js', []],
-  ])('counts a file of the importer only if a node reaches it: %s', (specifier, expected) => {
-    const repository = repositoryOf({
-      'packages/server/src/a.ts': "import '../../redis/migration/src/a.js';",
-      'packages/redis/migration/src/a.ts': `import '${specifier}';`,
-      'packages/redis/migration/src/export.ts': "import type { Cashe } from '@cashe/client';",
-    });
-    expect(clientImportedByNodes(repository)).toEqual(expected);
+    ['@cashe/migration', ['server → port → migration → client']],
+    ['@cashe/codec', []],
+  ])('follows the package.json files through a port that needs %s', (dependency, expected) => {
+    const declared = { server: '@cashe/port', port: dependency, migration: '@cashe/client' };
+    const manifests = new Map(
+      Object.entries(declared).map(([name, one]) => [
+        name,
+        { exports: new Map(), dependencies: new Set([one, 'yaml']) },
+      ]),
+    );
+    const repository = { ...repositoryOf({}), manifests };
+    expect(dependencyChains(repository, 'server', 'client')).toEqual(expected);
   });
 });
 

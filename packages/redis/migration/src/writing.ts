@@ -12,4 +12,5 @@ export { type KeyOptions, KeyWriter, type WriteOutcome } from './destination/key
 export { openDryRun } from './destination/open-dry-run.js';
 export { Staging } from './destination/staging.js';
 export { isStagingName } from './destination/staging-names.js';
+export { placeOf } from './key-place.js';
 export { EMPTY_STREAM, type Page, Skip, streamStatePage } from './page.js';

@@ -3,6 +3,7 @@
 import { constants } from 'node:os';
 import { setTimeout } from 'node:timers/promises';
 import { quantity } from '@cashe/codec';
+import { placeOf } from '@cashe/migration/writing';
 import type { AccessPolicy, ListMembersResponse } from '@cashe/proto';
 import { BackupResponse } from '@cashe/proto';
 import { PartialFile } from '@cashe/server/files';
@@ -73,7 +74,7 @@ export function backupActions(openCluster: OpenCluster, openKv: OpenKv, io: Io):
       return exitCodes.ok;
     },
     exportRdb: async (path, options) => {
-      const { placeOf, RdbExport } = await import('@cashe/migration/export');
+      const { RdbExport } = await import('@cashe/port/rdb-export');
       const target = options.valkey ? 'valkey-9' : options.redisVersion;
       const rdb = await save(
         path,

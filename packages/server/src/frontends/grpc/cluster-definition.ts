@@ -2,7 +2,7 @@ import { ClusterService } from '@cashe/proto';
 import type { MethodDefinition } from '@grpc/grpc-js';
 import * as requests from './gen/cluster-requests.js';
 
-/** The cast narrows numbers to enums. Like ts-proto's decoder, `decode` passes on unknown values. */
+/** The cast narrows numbers to enums. Like ts-proto, `decode` passes on unknown values. */
 function decodedBy<Request, Response>(
   method: MethodDefinition<Request, Response>,
   decode: (bytes: Buffer) => { readonly [Name in keyof Request]: unknown },

@@ -1,7 +1,7 @@
 import { withStalePeriod } from '@cashe/codec/api';
 import { BackupResponse } from '@cashe/proto';
 import { expect, it } from '@jest/globals';
-import { placeOf, RdbExport } from '../src/export.js';
+import { RdbExport } from '../src/rdb-export.js';
 
 const discarding = {
   bytes: 0,
@@ -18,10 +18,10 @@ it('reports the loss of tags, but not that of a stale period', async () => {
     tags: { names: [...withStalePeriod(tags, 60_000)] },
   }));
   const message = BackupResponse.fromPartial({ part: { $case: 'entries', value: { entries } } });
-  const file = new RdbExport(discarding, 'redis-5', placeOf);
+  const file = new RdbExport(discarding, 'redis-5', (database, key) => `${key} in ${database}`);
   await file.add(BackupResponse.encode(message).finish());
   expect(file.losses()).toEqual([
     '1 exported without their tags, which Redis does not have',
-    '  database 0, key "tagged"',
+    '  tagged in 0',
   ]);
 });

@@ -12,22 +12,28 @@ import {
 } from '@cashe/codec';
 import { listedKeys, resolveCommand } from '@cashe/commands';
 import { NodeShards } from '@cashe/frontend';
-import { defaultRedisLimits } from '@cashe/port/options';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import fc from 'fast-check';
-import {
-  PendingUnit,
-  Pipeline,
-  ScriptCache,
-  ScriptReach,
-} from '../../../../redis/port/test/support/port-parts.js';
-import { runOps } from '../../../src/frontends/shared/proxy-sessions.js';
+import { defaultRedisLimits } from '../src/options.js';
+import { PendingUnit } from '../src/pending-unit.js';
+import { Pipeline } from '../src/pipeline.js';
+import { ScriptCache } from '../src/script-cache.js';
+import { ScriptReach } from '../src/script-reach.js';
 
 const KEYS = Array.from({ length: 8 }, (_, at) => `k${at}`);
 const SCRIPT = ['EVALSHA', 'a'.repeat(40), '1'];
 
 beforeEach(() => void jest.useFakeTimers({ doNotFake: ['queueMicrotask', 'hrtime'] }));
 afterEach(() => void jest.useRealTimers());
+
+function runOps(core, [op]) {
+  return new Promise((resolve) => {
+    const onRead = (_index, result, ageMs) => resolve([{ kind: 'read', result, ageMs }]);
+    const onWritten = (_index, revision, found, isApplied, payload) =>
+      resolve([{ kind: 'written', revision, found, isApplied, ...payload }]);
+    core.submit({ onRead, onWritten }, op);
+  });
+}
 
 /** The last argument of each unit's last command is its number, with which its reply begins. */
 function connection({ replyRoom = Infinity, padding = 0 } = {}) {

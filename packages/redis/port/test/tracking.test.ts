@@ -1,8 +1,7 @@
 import { decodeReply, unitOf } from '@cashe/codec';
-import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { ClientTracking, TrackingTable } from '../../../../redis/port/test/support/port-parts.js';
-import { ShardReader } from '../../../src/frontends/shared/changed-keys/shard-reader.js';
-import { plain } from '../../support/resp-client.js';
+import { describe, expect, it, jest } from '@jest/globals';
+import { ClientTracking } from '../src/tracking/client-tracking.js';
+import { TrackingTable } from '../src/tracking/tracking-table.js';
 
 const change = (key) => ({ key, kind: 'set', writer: 0 });
 
@@ -11,7 +10,7 @@ describe('tracking connections', () => {
 
   function trackerOf(table, options = {}, mayRead = (_key) => true) {
     const received = [];
-    const push = (message) => received.push(plain(decodeReply(message))[1]);
+    const push = (message) => received.push(decodeReply(message).items[1]);
     const client = { id: 1, protocol: 3, subscriptions: 0, push };
     const defaults = { mode: 'default', prefixes: [], isNoLoop: false };
     const tracking = new ClientTracking(client, table, { ...defaults, ...options }, mayRead, () => {
@@ -95,50 +94,5 @@ describe('tracking connections', () => {
     expect(modest.received).toEqual(['reply kept']);
     greedy.tracking.stop();
     expect(table.stats).toEqual({ clients: 1, keys: 1, prefixes: 0 });
-  });
-});
-
-describe("the reader of a shard's changed keys", () => {
-  beforeEach(() => void jest.useFakeTimers());
-  afterEach(() => void jest.useRealTimers());
-
-  function readerOf() {
-    const [polls, events] = [[], []];
-    const reader = new ShardReader(1, (request, done) => polls.push({ ...request, done }), {
-      changed: (changes) => events.push(...changes.map(({ key }) => key)),
-      missed: () => events.push('gap'),
-    });
-    const respond = (poll, offset, keys, more = {}) => {
-      poll.done({ changes: keys.map(change), next: { epoch: 'e', offset }, ...more });
-      jest.advanceTimersByTime(5);
-    };
-    return { reader, polls, events, respond };
-  }
-
-  it('reports a gap again and again while the leader is silent', () => {
-    const { reader, polls, events, respond } = readerOf();
-    respond(polls[0], 1, ['a']);
-    jest.advanceTimersByTime(7_000);
-    expect(events).toEqual(['a', 'gap', 'gap', 'gap']);
-    respond(polls[1], 2, ['from an abandoned poll']);
-    expect(polls.at(-1)).toMatchObject({ epoch: 'e', offset: 1 });
-    expect(events).toHaveLength(4);
-    reader.stop();
-  });
-
-  it('catches up only through a poll that was sent afterwards and found no more', () => {
-    const { reader, polls, events, respond } = readerOf();
-    reader.catchUp(() => events.push('first'));
-    reader.catchUp(() => events.push('second'));
-    respond(polls[0], 1, ['abandoned']);
-    respond(polls[1], 1, ['a']);
-    respond(polls[2], 2, ['b'], { hasMore: true });
-    respond(polls[3], 3, ['c']);
-    expect(events).toEqual(['a', 'first', 'b', 'c', 'second']);
-    expect(polls.map(({ waitMs }) => waitMs > 0)).toEqual([true, false, false, false, true]);
-    reader.catchUp(() => events.push('third'));
-    polls.at(-1).done(undefined);
-    expect(events.slice(5)).toEqual(['gap', 'third']);
-    reader.stop();
   });
 });

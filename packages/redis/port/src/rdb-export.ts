@@ -17,8 +17,6 @@ import {
   BackupResponse,
 } from '@cashe/proto';
 
-export { placeOf } from './key-place.js';
-
 const CHUNK_BYTES = 1024 * 1024;
 /** For each reason, keys beyond this many are counted but not listed. */
 const LISTED_MAX = 10;
