@@ -6,10 +6,12 @@ import { invalid } from './options.js';
 
 /** Milliseconds, or a function that derives them from the value. */
 type Duration<T> = number | ((value: T) => number);
+/** With `null` or `undefined`, the store's `ttl` applies. */
+type Ttl<T> = number | null | undefined | ((value: T) => number | null | undefined);
 
 export interface WrapOptions<T> {
   /** Default: the store's `ttl`. */
-  readonly ttl?: Duration<T> | undefined;
+  readonly ttl?: Ttl<T>;
   /** A hit with less than this left of its TTL loads the value again in the background. */
   readonly refreshThreshold?: Duration<T> | undefined;
 }
@@ -32,7 +34,7 @@ export interface Wrap {
   <T>(
     key: string,
     load: () => T | Promise<T>,
-    ttlOrOptions?: Duration<T> | WrapOptions<T>,
+    ttlOrOptions?: Ttl<T> | WrapOptions<T>,
     refreshThreshold?: Duration<T>,
   ): Promise<T>;
 }
@@ -71,12 +73,13 @@ export function wrapOf(keyv: KeyvFormat, locate: Locate): Wrap {
   async function wrap<T>(
     key: string,
     load: () => T | Promise<T>,
-    ttl?: Duration<T> | (WrapOptions<T> & { readonly raw?: boolean }),
+    ttl?: Ttl<T> | (WrapOptions<T> & { readonly raw?: boolean }),
     refreshThreshold?: Duration<T>,
   ): Promise<RawEntry<T> | T | undefined> {
     if (typeof load !== 'function') throw invalid('wrap needs a loader function');
     const given = typeof ttl === 'object' && ttl !== null ? ttl : { ttl, refreshThreshold };
-    const options = checkedOptions<WrapOptions<T> & { raw?: boolean }>(given, ofWrap);
+    const withoutNull = { ...given, ttl: given.ttl ?? undefined };
+    const options = checkedOptions<WrapOptions<T> & { raw?: boolean }>(withoutNull, ofWrap);
     const [client, fullKey] = await locate(storedKey(keyv, key));
     const entry = await getOrLoad(keyv, client, fullKey, load, options);
     return options.raw ? entry : entry.value;
