@@ -105,16 +105,20 @@ describe.each([
     });
   });
 
-  it('does not resend an abandoned write for the sake of a later one in its session', async () => {
-    const { client, other, key, endAttempt } = await busyClient();
-    const held = holdWrite();
-    const later = other.call('INCR', `${key}:later`);
-    const endLater = await held;
-    client.socket.end();
+  it("does not resend an abandoned write for the sake of other clients' writes", async () => {
+    const send = async () => {
+      const [client, key, held] = [connect(), `key${count++}`, holdWrite()];
+      const reply = client.call('INCR', key).catch(() => 'closed');
+      return { client, key, reply, endAttempt: await held };
+    };
+    const [earlier, abandoned, later] = [await send(), await send(), await send()];
+    abandoned.client.socket.end();
     hungMs += 3_000;
-    endAttempt('lost');
-    endLater('lost');
-    expect(await later).toBe(1);
-    expect(await other.call('GET', key)).toBe(null);
+    for (const { endAttempt } of [earlier, abandoned, later]) endAttempt('lost');
+    expect([await earlier.reply, await later.reply]).toEqual([
+      expect.stringMatching(/^-UNKNOWN/),
+      1,
+    ]);
+    expect(await later.client.call('GET', abandoned.key)).toBe(null);
   });
 });
