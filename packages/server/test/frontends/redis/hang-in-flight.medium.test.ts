@@ -5,9 +5,8 @@ import { join } from 'node:path';
 import { freePorts } from '@cashe/bench';
 import { Code, Outcome } from '@cashe/codec';
 import { realClock } from '@cashe/frontend/system';
+import { NodeCalls, rejectedRequest } from '@cashe/host';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
-import { NodeCalls } from '../../../../core/host/src/requests/node-calls.js';
-import { rejectedWrite } from '../../../../core/host/src/writes/writes.js';
 import { TestCa } from '../../support/certificates.js';
 import { encodeCommand, RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 
@@ -26,7 +25,7 @@ const ENDS = {
 function holdWrite(): Promise<(end: keyof typeof ENDS) => void> {
   return new Promise((resolve) => {
     write.mockImplementationOnce((batch, _origin, done) =>
-      resolve((end) => done({ ...rejectedWrite({ batch }, ENDS[end].code, ''), ...ENDS[end] })),
+      resolve((end) => done({ ...rejectedRequest(batch, ENDS[end].code, ''), ...ENDS[end] })),
     );
   });
 }
