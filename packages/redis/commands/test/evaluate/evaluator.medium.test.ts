@@ -270,7 +270,7 @@ describe('watches', () => {
     expect(round(server, line, watching(server, 'k'))[1]).toEqual(reply);
   });
 
-  it('abort a transaction after an expiry or a change, and fail it after a lost registration', () => {
+  it('abort a transaction after an expiry or a change, and fail it if they are lost', () => {
     const server = serverWith({}, 'SET k 1 PX 5');
     const [expiring, missing] = [watching(server, 'k'), watching(server, 'missing')];
     server.nowMs += 5;

@@ -94,7 +94,7 @@ function unauthenticated(message: string): CallFailure {
 }
 
 const MALFORMED =
-  'the authorization is not of the form "Bearer TOKEN", with a token of letters, digits and -._~+/=';
+  'the authorization is not of the form "Bearer TOKEN", which allows letters, digits and -._~+/=';
 const GRANTED = ['read', 'write', 'admin'] as const;
 const RETRY_AFTER_MS = 1_000;
 

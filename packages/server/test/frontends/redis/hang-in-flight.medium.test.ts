@@ -15,7 +15,7 @@ const nowMs = realClock.nowMs.bind(realClock);
 jest.spyOn(realClock, 'nowMs').mockImplementation(() => nowMs() + hungMs);
 const write = jest.spyOn(NodeCalls.prototype, 'write');
 
-/** How an attempt that was on its way to the leader ends. Either makes the session send it again. */
+/** How an attempt that was on its way to the leader ends. The session then sends it again. */
 const ENDS = {
   rejected: { code: Code.NOT_LEADER, outcome: Outcome.NOT_COMMITTED },
   lost: { code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN },
