@@ -1,8 +1,7 @@
 // The console changes only what the user sees and means. Most tests let another client change a key
 // after the page has shown it, and then try the write.
 import { afterAll, afterEach, beforeAll, beforeEach, expect, it, jest } from '@jest/globals';
-import { Cancellations } from '../../../packages/core/host/src/placement/cancellations.js';
-import { Splits } from '../../../packages/core/host/src/placement/splits.js';
+import { Cancellations, Splits } from '../../../packages/core/host/test/support/placement-parts.js';
 import {
   type RedisNodes,
   type RespClient,

@@ -3,7 +3,7 @@ import type { Overview, ShardOverview } from '../api/overview.js';
 import { counted } from '../ui/format.js';
 
 /** Describes the Raft group that is closest to losing its majority. */
-export interface Tolerance {
+interface Tolerance {
   readonly failures: number;
   readonly group: number;
   readonly voters: number;
