@@ -41,8 +41,10 @@ export function strandLeader(context: FaultContext): boolean {
 
   const isolate = (leader: SimulatedNode): void => {
     const others = shuffled(nodes, random).filter((node) => node !== leader);
-    // A stranded follower still reports the old term, so only counting them protects the client.
-    const stranded = [leader, ...others.splice(0, random.below(Math.floor(others.length / 2)))];
+    const voters = leader.replicaOf(group)?.raft.status().configuration.voters.length ?? 0;
+    // A stranded follower reports the old term, so the client must count such reports.
+    const minority = Math.max(1, Math.floor((voters - 1) / 2));
+    const stranded = [leader, ...others.splice(0, random.below(minority))];
     const names = stranded.map(({ nodeId }) => nodeId);
     // A client that reaches the other side gets reports of the new term instead of none.
     if (random.chance(0.5)) names.push(reader.name);

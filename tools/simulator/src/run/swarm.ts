@@ -213,10 +213,15 @@ function withSpans(random: SeededRandom, swarm: Swarm): Swarm {
   return { ...swarm, faults, spanClients: random.pick([2, 6]), spanKeys: random.pick([6, 12]) };
 }
 
-/** In a third of all runs, about every fourth fault isolates a leader together with a client. */
+/**
+ * Makes about every fourth fault isolate a leader together with a client. That needs three voters.
+ * Runs with lease reads get it less often, because their clients seldom confirm a read.
+ */
 export function withStrandedLeaders(random: SeededRandom, swarm: Swarm): Swarm {
-  if (!random.chance(1 / 3)) return swarm;
-  const strandings = Array<FaultKind>(Math.ceil(swarm.faults.length / 4)).fill('strandLeader');
+  const { nodeCount, reads, replicationFactor } = swarm;
+  const chance = reads[0] === 'quorum' ? 3 / 4 : 1 / 4;
+  if (Math.min(nodeCount, replicationFactor) < 3 || !random.chance(chance)) return swarm;
+  const strandings = Array<FaultKind>(Math.ceil(swarm.faults.length / 3)).fill('strandLeader');
   return { ...swarm, faults: [...swarm.faults, ...strandings] };
 }
 
