@@ -9,6 +9,8 @@ import {
   voteResponse,
 } from './support/messages.js';
 
+const TICKS_MAX = 5_000;
+
 /** The adaptive timeout is off, so that it hides nothing. */
 const replica = (voters = [1, 2, 3], id = 1): Single =>
   new Single(raftConfig(id, { electionTicksLimit: 32 }), restored(configuration(voters)));
@@ -16,7 +18,7 @@ const roleOf = (node: Single): string => node.raft.status().role;
 
 /** Wins a pre-vote with the grant of replica 2. */
 function campaign(node: Single): Single {
-  while (roleOf(node) !== 'preCandidate') node.tick();
+  while (roleOf(node) !== 'preCandidate') ticksInRole(node);
   node.step(grant(2, 1, node.raft.status().currentTerm, true));
   return node;
 }
@@ -25,7 +27,8 @@ function campaign(node: Single): Single {
 function ticksInRole(node: Single): number {
   const role = roleOf(node);
   let ticks = 0;
-  for (; roleOf(node) === role; ticks += 1) node.tick();
+  for (; roleOf(node) === role && ticks < TICKS_MAX; ticks += 1) node.tick();
+  expect(ticks).toBeLessThan(TICKS_MAX);
   return ticks;
 }
 
@@ -173,6 +176,20 @@ describe('a leader', () => {
     };
     expect(transferTicks(2)).toBe(32 + 3 * 100);
     expect(transferTicks(3)).toBe(32);
+  });
+
+  it('keeps a change of voters pending while older responses still arrive', () => {
+    const node = elected(replica());
+    node.step(appendSuccess(2, 1, 1));
+    const { configurationIndex } = node.raft.status();
+    node.raft.changeMembership({ kind: 'removeVoter', replicaId: 3 }, configurationIndex);
+    const [{ readRound = 0 } = {}] = ofKind(node.settle(), 'heartbeatRequest');
+    for (let left = 100; left > 0; left -= 1) {
+      node.tick();
+      node.step(heartbeatResponse(2, 1));
+    }
+    node.step(heartbeatResponse(2, 1, readRound));
+    expect(node.raft.status().configuration.voters).toEqual([1, 2]);
   });
 
   it('does not take an idle or absent follower for one with a slow disk', () => {

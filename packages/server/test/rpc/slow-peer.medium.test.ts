@@ -3,6 +3,7 @@ import { afterEach, expect, it } from '@jest/globals';
 import { TestNodes, until } from './support/nodes.js';
 
 const CONNECT_MS = 300;
+const ATTEMPTS_MAX = 30;
 const nodes = new TestNodes();
 const sockets: Socket[] = [];
 
@@ -25,7 +26,9 @@ it('connects to a peer that always responds after the connect timeout', async ()
     peerRoutes: new Map([['n2', `127.0.0.1:${(proxy.address() as AddressInfo).port}`]]),
   });
   node.transport.setPeers([peer.identity]);
-  await until(() => node.handler.connected.length === 1, 'the connection');
+  const isOver = () => node.handler.connected.length > 0 || sockets.length > 2 * ATTEMPTS_MAX;
+  await until(isOver, 'the connection');
+  expect(node.handler.connected).toEqual(['n2']);
   expect(node.logger.lines.join()).toContain('connection timed out');
   proxy.close();
 });

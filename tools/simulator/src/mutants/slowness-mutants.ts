@@ -75,7 +75,7 @@ const mutants: readonly Mutant[] = [
   {
     name: 'transfer-to-equally-slow',
     breaks: 'nodes with slow disks pass the leadership around',
-    test: 'keeps a leader if all disks are slower than a stall',
+    test: 'keeps its shard if the other disks are hardly faster',
     find: "state === 'ready' ? waitingMs / 2 : Infinity",
     put: 'Infinity',
   },
@@ -89,7 +89,7 @@ const mutants: readonly Mutant[] = [
   {
     name: 'change-abandoned-early',
     breaks: 'a change of voters over slow links is always abandoned',
-    test: 'replaces a member over slow links',
+    test: 'keeps a change of voters pending while older responses still arrive',
     find: "if (outcome.kind === 'changed' && areResponsive(state, outcome.configuration)) return;",
     put: '',
   },
