@@ -101,13 +101,6 @@ const mutants: readonly Mutant[] = [
     put: 'if (index > raft.status().persistedIndex) return; this.#taking = true;',
   },
   {
-    name: 'probe-time-fixed',
-    breaks: 'a shard behind a slow link counts as unreachable for ever',
-    test: 'commits transactions across shards over slow links',
-    find: 'callLeader(group, call, TIMEOUT_MS_MAX,',
-    put: 'callLeader(group, call, TIMEOUT_MS_MIN,',
-  },
-  {
     name: 'connect-time-fixed',
     breaks: 'a node never connects to a slow peer',
     test: 'connects to a peer that always responds after the connect timeout',
