@@ -34,9 +34,8 @@ interface OptionState extends Counts {
   value: number;
   /** Whether the value comes from a command, and no start has had it since. */
   isCommanded: boolean;
-  /** Whether the file has returned to an earlier value. Late copies then look like rollbacks. */
-  hasRepeats: boolean;
   readonly everGiven: Set<number>;
+  readonly everServed: Set<number>;
   readonly everInEffect: Set<number>;
   readonly everApplied: Set<number>;
   /** By node, the values of which one is the last that it accepted. A crash leaves several. */
@@ -51,15 +50,21 @@ export class ConfigurationCheck {
   /** The starts whose request may still reach the log, which includes those that crashed. */
   readonly #open: Set<Start> = new Set();
   #edits: { readonly what: string; readonly authors: readonly Start[] }[] = [];
+  readonly #isOrderly: boolean;
 
-  constructor(initial: Values, nodeIds: readonly string[]) {
+  /**
+   * In an orderly run, the file never returns to a value, and each edit reaches the cluster before
+   * the next one is made. Otherwise a late copy of an edit can look like a rollback to it.
+   */
+  constructor(initial: Values, nodeIds: readonly string[], isOrderly: boolean) {
+    this.#isOrderly = isOrderly;
     this.#states = byOption((option) => {
       const value = initial[option];
       const counts = { changes: 0, commands: 0, caughtUp: 0 };
-      const [everGiven, everInEffect] = [new Set([value]), new Set([value])];
+      const first = (): Set<number> => new Set([value]);
       const lastGiven = new Map(nodeIds.map((nodeId) => [nodeId, [value]]));
-      const past = { everGiven, everInEffect, everApplied: new Set<number>(), lastGiven };
-      return { ...counts, ...past, value, isCommanded: false, hasRepeats: false };
+      const past = { everGiven: first(), everServed: first(), everInEffect: first(), lastGiven };
+      return { ...counts, ...past, value, isCommanded: false, everApplied: new Set<number>() };
     });
   }
 
@@ -67,8 +72,8 @@ export class ConfigurationCheck {
     return byOption((option) => this.#states[option].value);
   }
 
-  rolledBack(option: Option): void {
-    this.#states[option].hasRepeats = true;
+  hasServedWith(option: Option, value: number): boolean {
+    return this.#states[option].everServed.has(value);
   }
 
   begin(nodeId: string, given: Partial<Values>, isPartial: boolean): Start {
@@ -104,6 +109,7 @@ export class ConfigurationCheck {
   served(start: Start): void {
     for (const [option, value, state] of this.#among(start.given)) {
       state.lastGiven.set(start.nodeId, [value]);
+      state.everServed.add(value);
       if (!start.fresh.includes(option)) continue;
       const { caughtUp, changes, commands } = start.before[option];
       if (state.changes === changes && state.value === value) state.caughtUp = commands;
@@ -136,7 +142,7 @@ export class ConfigurationCheck {
     const authors = this.#startsWith(option, value).filter((one) => one.edited.includes(option));
     if (authors.length === 0) fail(`${what}, although nobody has edited a node to that`);
     if (state.isCommanded) fail(`${what}, which overrides a command`);
-    if (state.everApplied.has(value) && !state.hasRepeats) fail(`${what} for the second time`);
+    if (state.everApplied.has(value) && this.#isOrderly) fail(`${what} for the second time`);
     state.everApplied.add(value);
     this.#edits.push({ what, authors });
   }

@@ -71,7 +71,7 @@ class ConfigurationRun {
   readonly #versions: Map<SimNode, number> = new Map();
   /** The nodes whose start has not ended. */
   readonly #starting: Set<SimNode> = new Set();
-  readonly #hasRollbacks: boolean;
+  readonly #isOrderly: boolean;
   #lastValue = FIRST_VALUE;
   #appliedIndex = 0;
   /** The number of scheduled actions. */
@@ -80,10 +80,11 @@ class ConfigurationRun {
   constructor(world: Simulation) {
     this.#world = world;
     this.#random = world.random.fork();
-    this.#hasRollbacks = this.#random.chance(0.5);
+    this.#isOrderly = this.#random.chance(0.5);
     this.#check = new ConfigurationCheck(
       INITIAL,
       world.nodes.map(({ nodeId }) => nodeId),
+      this.#isOrderly,
     );
   }
 
@@ -136,12 +137,12 @@ class ConfigurationRun {
     const [random, file] = [this.#random, this.#files.at(-1)!];
     const earlier = this.#files.map((one) => one[option]);
     const editCount = earlier.filter((value, at) => at > 0 && value !== earlier[at - 1]).length;
-    const rollback = this.#hasRollbacks ? [random.pick(earlier)] : [];
+    const rollback = this.#isOrderly ? [] : [random.pick(earlier)];
     const value = random.pick([++this.#lastValue, this.#check.values[option], ...rollback]);
-    const isRepeated = earlier.includes(value);
-    const isAllowed = !isRepeated || (this.#hasRollbacks && value > 0 && value !== file[option]);
+    const isAllowed = this.#isOrderly
+      ? !earlier.includes(value) && this.#check.hasServedWith(option, file[option])
+      : value > 0 && value !== file[option];
     if (!isAllowed || editCount >= EDITS_PER_OPTION_MAX) return;
-    if (isRepeated) this.#check.rolledBack(option);
     this.#files.push({ ...file, [option]: value });
   }
 

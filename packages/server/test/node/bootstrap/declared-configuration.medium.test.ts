@@ -131,6 +131,7 @@ it.each(['restoreSnapshot', 'recover'] as const)('keeps edits and commands after
 
 it('applies a rollback, also after a start without options, or a crash before the record', () => {
   const meta = new MetaGroup({ entriesMax: 1 });
+  meta.start(1, { entriesMax: 2 });
   for (const file of [{ entriesMax: 2 }, {}, { entriesMax: 1 }]) meta.start(0, file);
   expect(meta.capacity).toBe(1);
   const [record] = meta.records;
