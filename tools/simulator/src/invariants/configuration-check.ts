@@ -106,6 +106,12 @@ export class ConfigurationCheck {
     this.#noteCatchingUp();
   }
 
+  /** A command that sets the policy counts as a change, even if the policy stays the same. */
+  policyWasSet(): void {
+    this.#states.access.commands += 1;
+    this.#states.access.changes += 1;
+  }
+
   served(start: Start): void {
     for (const [option, value, state] of this.#among(start.given)) {
       state.lastGiven.set(start.nodeId, [value]);

@@ -72,7 +72,7 @@ const all: readonly Mutant[] = [
   {
     name: 'late-edit-repeats',
     breaks: 'a node that gets an edit late undoes the later edits',
-    test: RUN,
+    test: 'keeps edits and commands after',
     find: 'return { key, number: earlier.number, isNew: false };',
     put: 'return { key, number: earlier.number, isNew: true };',
   },

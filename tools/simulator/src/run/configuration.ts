@@ -74,6 +74,8 @@ class ConfigurationRun {
   readonly #isOrderly: boolean;
   #lastValue = FIRST_VALUE;
   #appliedIndex = 0;
+  /** The sum of the revisions of the settings and the policy at that index. */
+  #revision: number | undefined;
   /** The number of scheduled actions. */
   #pending = 0;
 
@@ -212,8 +214,12 @@ class ConfigurationRun {
         defaultTtlMs,
         access: Number(store.access().tokens[0]?.name ?? 0),
       };
-      if (OPTIONS.every((option) => values[option] === check.values[option])) return;
+      const revision = store.settingsRevision() + store.accessRevision();
+      const previous = this.#revision ?? revision;
+      this.#revision = revision;
+      if (revision === previous) return;
       const { control } = decodeEntry(entry.data).header;
+      if (control?.kind === 'setAccess') check.policyWasSet();
       check.applied(values, control?.kind === 'changeSettings' && control.declares !== undefined);
     };
     node.start();
