@@ -36,4 +36,7 @@ export const FeatureFormat = {
   checkedTtlRemovals: 25,
 
   // Above BASE_FORMAT: an entry declares such a format only if it uses the feature.
+
+  /** The idempotency record of a failed script says if the script has written nothing. */
+  scriptRecordMarks: 26,
 } as const;

@@ -110,8 +110,8 @@ export class Evaluator {
   readonly #environment: Environment;
   readonly #overlay: Overlay;
   readonly #evaluation: Evaluation;
-  /** Whether the last unit's reply came from its idempotency record, so it may have written. */
-  #isReplayed = false;
+  /** Set if the last unit has an idempotency token, whose record the overlay counts as output. */
+  #keyedWrites: boolean | undefined;
 
   constructor(environment: Environment) {
     this.#environment = environment;
@@ -258,6 +258,7 @@ export class Evaluator {
         overlay.rollBack(savepoint);
         // More memory is about to be free, so the caller sends the unit again.
         if (overlay.isFlushing || this.#evaluation.memory.hasWithheld) break;
+        this.#keyedWrites = undefined;
         shortener?.discard(replies.length);
         reply = encodeReply(errorReply(outOfMemory), protocol);
       }
@@ -269,7 +270,7 @@ export class Evaluator {
       if (change !== undefined) changes.push(change);
       if (!isForeign) {
         // The output includes published messages.
-        const hasWritten = this.#isReplayed || overlay.outputBytes > savepoint.outputBytes;
+        const hasWritten = this.#keyedWrites ?? overlay.outputBytes > savepoint.outputBytes;
         scriptWrites = this.scriptWrites(request, reply, hasWritten);
         if (scriptWrites !== undefined) bytes += SCRIPT_MARK_BYTES;
         continue;
@@ -393,13 +394,13 @@ export class Evaluator {
     evaluation.outputBytesMax = savepoint.outputBytes + bytesMax;
     try {
       evaluation.beginUnit(unit);
-      this.#isReplayed = true;
+      this.#keyedWrites = undefined;
       const reply =
         unit.idempotency === undefined
           ? memory === undefined
             ? this.#replyTo(unit)
             : this.#lentReplyTo(unit, memory, budget)
-          : runOnce(evaluation, caller, unit, this.#replyTo.bind(this, unit));
+          : this.#keyedReplyTo(unit, caller);
       const bytes =
         FRAMING_BYTES + reply.length + this.#overlay.outputBytes - savepoint.outputBytes;
       if (bytes > bytesMax) throw new LimitError(tooLarge(bytesMax));
@@ -407,7 +408,7 @@ export class Evaluator {
       if (evaluation.wasChecked) budget.workLimit?.finished?.();
       return reply;
     } catch (error) {
-      this.#isReplayed = false;
+      this.#keyedWrites = undefined;
       this.#overlay.rollBack(savepoint);
       if (error instanceof ForeignKey || error instanceof NeedsLongRun) return error;
       if (error instanceof OutputTooLarge || isStringTooLong(error)) {
@@ -427,10 +428,16 @@ export class Evaluator {
     }
   }
 
+  #keyedReplyTo(unit: CommandUnit, caller: RequestContext): Bytes {
+    const run = this.#replyTo.bind(this, unit);
+    const { reply, hasWritten } = runOnce(this.#evaluation, caller, unit, isScript(unit), run);
+    this.#keyedWrites = hasWritten;
+    return reply;
+  }
+
   #replyTo(unit: CommandUnit): Bytes {
     const evaluation = this.#evaluation;
     const { protocol } = evaluation;
-    this.#isReplayed = false;
     const result = evaluation.runUnit(unit);
     this.#chargeEncoding(result);
     return encodeReply(result, protocol);
@@ -442,7 +449,6 @@ export class Evaluator {
     budget: RequestBudget,
   ): Bytes | Large {
     const { protocol } = this.#evaluation;
-    this.#isReplayed = false;
     const result = this.#evaluation.runUnit(unit, true);
     this.#chargeEncoding(result);
     if (isSmallReply(result)) return encodeReply(result, protocol);

@@ -6,6 +6,7 @@ import {
   BINDING_ELSEWHERE,
   type Bytes,
   type CommandUnit,
+  FeatureFormat,
   type IdempotencyRecords,
   IdempotentWrite,
   idempotencyErrors,
@@ -22,13 +23,23 @@ import { deliversEntries, withFields, withoutFields } from './recorded-deliverie
 const RECORD_STEPS = 30;
 const COPIED_BYTES_MAX = 4 * 1024 * 1024;
 
+/** Precedes the recorded error of a script that has written nothing. No reply starts with this. */
+const NO_WRITES = '^';
+
+interface UnitResult {
+  readonly reply: Bytes;
+  /** Whether a failed script may have written, in this call or the first. Its record is no write. */
+  readonly hasWritten: boolean;
+}
+
 /** `run` evaluates the unit, and returns its encoded reply. */
 export function runOnce(
   evaluation: Evaluation,
   { authorizer, isReadOnly, principal = '' }: RequestContext,
   unit: CommandUnit,
+  isScript: boolean,
   run: () => Bytes,
-): Bytes {
+): UnitResult {
   const { overlay } = evaluation;
   const token = unit.idempotency!;
   evaluation.stepsUsed += RECORD_STEPS;
@@ -38,19 +49,36 @@ export function runOnce(
     throw new LimitError(`ERR ${idempotencyErrors.IDEMPOTENCY_KEY_REUSED}`);
   }
   if (write.lacksBinding) throw new LimitError(`ERR ${BINDING_ELSEWHERE}`);
-  if (write.result !== undefined) return withFields(write.result, unit, evaluation);
+  if (write.result?.startsWith(NO_WRITES)) {
+    return { reply: write.result.slice(NO_WRITES.length), hasWritten: false };
+  }
+  if (write.result !== undefined) {
+    return { reply: withFields(write.result, unit, evaluation), hasWritten: true };
+  }
   const savepoint = overlay.savepoint();
   const reply = run();
-  if (isReadOnly || authorizer?.isReader || token.records === 'none') return reply;
-  if (token.records === 'notNull' && isEncodedNull(reply)) return reply;
   const hasChanged = overlay.outputBytes > savepoint.outputBytes;
+  const unrecorded = { reply, hasWritten: hasChanged };
+  if (isReadOnly || authorizer?.isReader || token.records === 'none') return unrecorded;
+  if (token.records === 'notNull' && isEncodedNull(reply)) return unrecorded;
   const isError = reply.startsWith('-');
-  if (evaluation.hasUntried && isError && !hasChanged) return reply;
+  if (evaluation.hasUntried && isError && !hasChanged) return unrecorded;
   const { key } = write;
-  const result = omitsFields(evaluation, unit, key, reply) ? withoutFields(reply) : reply;
+  const isMarked = isScript && isError && !hasChanged && mayMark(evaluation, reply);
+  const plain = omitsFields(evaluation, unit, key, reply) ? withoutFields(reply) : reply;
+  const result = isMarked ? NO_WRITES + plain : plain;
   const records = { key, bytes: write.bytesFor(result.length), resultBytes: result.length };
   write.record(result, admitRecords(evaluation, savepoint, records));
-  return reply;
+  return { reply, hasWritten: !isMarked };
+}
+
+/** A node tells a shard's rejection of the token from a script's copy of it only by its outcome. */
+function mayMark(evaluation: Evaluation, error: Bytes): boolean {
+  if (Object.values(idempotencyErrors).some((text) => error.includes(text))) return false;
+  const format = FeatureFormat.scriptRecordMarks;
+  if (evaluation.environment.outdatedMember?.(format) !== undefined) return false;
+  evaluation.requireFormat(format, 'marked records');
+  return true;
 }
 
 /** Copies of entries leave as much of the allowance as the spare pool has, for later deliveries. */

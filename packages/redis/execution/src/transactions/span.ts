@@ -355,9 +355,12 @@ export class Span implements DecidingSpan {
     const lacksRoom = isCached && reply.length > Math.max(SMALL_REPLY_BYTES, budget.replyBytesLeft);
     if (lacksRoom || bytes > budget.bytesLeft) return skipped;
     transaction.isCommitted = true;
+    // The parts of a script that the coordinator has evaluated may write only its record.
     const hasWritten =
-      (plan.scriptWrites ?? evaluated.scriptWrites) === 'kept' ||
-      [...transaction.results.values()].some((result) => result.hasWritten);
+      plan.scriptWrites === undefined
+        ? evaluated.scriptWrites === 'kept' ||
+          [...transaction.results.values()].some((result) => result.hasWritten)
+        : plan.scriptWrites === 'kept';
     const scriptWrites = evaluator.scriptWrites(request, reply, hasWritten);
     return { ...evaluated, replies: [reply], bytes, scriptWrites };
   }

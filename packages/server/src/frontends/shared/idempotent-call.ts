@@ -360,8 +360,8 @@ export class IdempotentCall {
 }
 
 /**
- * A script can return any error, but a keyed script's reply is recorded, so its outcome is never
- * `notCommitted`. No other command lets a client choose the whole of its error.
+ * A script can return any error, but a shard never reports these as `notCommitted` if they come
+ * from a keyed script. No other command lets a client choose the whole of its error.
  */
 function reasonOf({ message, outcome }: CallFailure): Reason | undefined {
   return outcome === 'notCommitted' ? reasons.get(message) : undefined;

@@ -345,3 +345,24 @@ it.each(Object.keys(forms))('queues a burst of 200 MiB of %s writes', async (for
   await close();
   expect(new Set((await Promise.all(burst)).map(({ code }) => code))).toEqual(new Set(['CLOSED']));
 });
+
+const readAll = "for _, key in ipairs(KEYS) do redis.call('GET', key) end";
+it.each([
+  ['notCommitted', 1, readAll],
+  ['notCommitted', 8, readAll],
+  ['unknown', 1, `${readAll} redis.call('INCR', KEYS[#KEYS])`],
+  ['unknown', 8, `${readAll} redis.call('INCR', KEYS[#KEYS])`],
+  ['unknown', 8, `${readAll} redis.call('PUBLISH', 'news', '1')`],
+])(
+  'reports a failed script as %s in every form, with %d keys: %s',
+  async (outcome, count, code) => {
+    const { scripts } = await open();
+    const keys = Array.from({ length: count }, (_, at) => `failing:${at}`);
+    const request = { script: `${code} error('no')`, keys };
+    const repeated = { metadata: { 'idempotency-key': `${count} ${code}` } };
+    for (const options of [{}, { metadata }, { retry: false }, repeated, repeated]) {
+      const error = await scripts.eval(request, options).catch((thrown) => thrown);
+      expect([options, error.code, error.outcome]).toEqual([options, 'INVALID_ARGUMENT', outcome]);
+    }
+  },
+);
