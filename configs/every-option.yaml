@@ -90,7 +90,7 @@ cluster:
   # --max-log-format, CASHE_CLUSTER_MAX_LOG_FORMAT: keep the cluster on this log format, so that
   # an upgrade can be undone. No effect on a node that has already run with a newer format.
   # Default: the newest of this release.
-  # max_log_format: 24
+  # max_log_format: 25
   # --peer-route, CASHE_CLUSTER_PEER_ROUTES: reach a node at this address instead of its
   # advertised Raft address (NAT, proxies). Default: none.
   # peer_routes: { raft1: "127.0.0.1:4001" }

@@ -43,7 +43,7 @@ export function hasLoadMark(tags: readonly string[]): boolean {
   return hasHiddenTag(tags) && tags.at(-1)!.startsWith(LOADED_PREFIX);
 }
 
-export function hasHiddenTag(tags: readonly string[]): boolean {
+function hasHiddenTag(tags: readonly string[]): boolean {
   return tags.at(-1) === LOADED_TAG || stalePeriodOf(tags) !== undefined;
 }
 

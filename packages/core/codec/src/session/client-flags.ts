@@ -1,4 +1,4 @@
-/** A node of 0.15.0 serves only the clients whose hello has these flags. Later nodes ignore them. */
+/** A node of 0.15.0 rejects a client whose hello lacks these flags. Later nodes ignore them. */
 export const CLIENT_FLAGS = {
   acceptsLargeMessages: true,
   knowsKeyGroups: true,
