@@ -51,8 +51,8 @@ export interface CallRecord extends CallSpec {
   readonly deadlineMs: number;
   /** The highest log index that any replica had applied when the call started. */
   readonly fromIndex: number;
-  /** The log index at the call's start in the shard that has the key if groups are ignored. */
-  readonly hashFromIndex: number;
+  /** Like `fromIndex`, for each group. */
+  readonly fromIndexes: readonly number[];
   /** Infinity while the call is pending. */
   settledMs: number;
   outcome: 'committed' | 'notCommitted' | 'unknown';

@@ -44,7 +44,7 @@ export class Recorder {
       invokedMs: time.nowMs,
       deadlineMs: time.nowMs + waitMs,
       fromIndex: ledger.index,
-      hashFromIndex: groups.hashLedgerOf(spec.key).index,
+      fromIndexes: groups.all.map((one) => one.ledger.index),
       settledMs: Number.POSITIVE_INFINITY,
       outcome: 'unknown',
       code: '',
@@ -91,7 +91,7 @@ export class Recorder {
     // against a single log. The end-of-run history check still covers it.
     if (groups.isSplit) return;
     try {
-      checkCall(record, ledger, groups.hashLedgerOf(record.key), groups.meta.ledger);
+      checkCall(record, groups);
     } catch (error) {
       if (!(error instanceof SimulationFailure)) throw error;
       this.#world.fail(error);

@@ -24,13 +24,9 @@ const DENIED: ReadonlySet<string> = new Set([
  * Checks one call's result. Call it as soon as the call returns, because it uses the current log
  * index as the end of the call.
  */
-export function checkCall(
-  record: CallRecord,
-  ledger: Ledger,
-  hashLedger: Ledger,
-  meta: Ledger,
-): void {
-  if (DENIED.has(record.code)) checkDenied(record, ledger, hashLedger, meta);
+export function checkCall(record: CallRecord, groups: Groups): void {
+  const ledger = groups.ledgerOf(record.key);
+  if (DENIED.has(record.code)) checkDenied(record, groups);
   if (record.code === CONDITION_FAILED) checkCondition(record, ledger);
   if (record.outcome !== 'committed') return;
   const { kind } = record;
@@ -100,15 +96,17 @@ export function checkNotCommitted(records: readonly CallRecord[], groups: Groups
  * because the replica may lag. For a write it may be older too, because the session may repeat an
  * earlier rejection. A shard checks its own copy of the policy before it redirects a call.
  */
-function checkDenied(record: CallRecord, ledger: Ledger, hashLedger: Ledger, meta: Ledger): void {
-  const { client, key, kind, isStale, fromIndex, hashFromIndex } = record;
+function checkDenied(record: CallRecord, groups: Groups): void {
+  const { client, key, kind, isStale, fromIndexes } = record;
   const right = opRule(kind).does;
-  const [from, hashFrom] = right === 'write' || isStale ? [0, 0] : [fromIndex, hashFromIndex];
-  if (ledger.access.denied(from, principalOf(client), right, key)) return;
-  if (hashLedger.access.denied(hashFrom, principalOf(client), right, key)) return;
+  const denies = ({ access, group }: Ledger): boolean => {
+    const from = right === 'write' || isStale ? 0 : (fromIndexes[group] ?? 0);
+    return access.denied(from, principalOf(client), right, key);
+  };
+  if (groups.reachedBy(key).some(denies)) return;
   // The rogue client writes to any shard, which may have the meta group's policy before the owner.
-  if (right === 'write' && meta.access.denied(0, principalOf(client), right, key)) return;
-  fail(`no access policy since index ${from} denies this call`, record);
+  if (right === 'write' && denies(groups.meta.ledger)) return;
+  fail('no access policy in force denies this call', record);
 }
 
 function checkExecuted(record: CallRecord, executed: Executed | undefined, ledger: Ledger): void {

@@ -3,7 +3,7 @@
  * 0, the meta group, holds the members and the desired settings and access policy.
  */
 
-import { initialSlots, type SlotMap, slotOfKey } from '@cashe/codec';
+import { initialSlots, type SlotMap } from '@cashe/codec';
 import type { History } from '../checker/history.js';
 import type { SeededRandom } from '../environment/random.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
@@ -122,9 +122,14 @@ export class Groups {
     return (this.at(this.#initialSlots[this.initialSlotOf(key)] ?? 0) ?? this.meta).ledger;
   }
 
-  /** Like `ledgerOf`, for the shard that a client asks first until it knows the key groups. */
-  hashLedgerOf(key: string): Ledger {
-    return (this.at(this.#initialSlots[slotOfKey(key)] ?? 0) ?? this.meta).ledger;
+  /**
+   * The shards to which a client may send the key. Until it has adopted the key groups and the
+   * hash, it routes by other slots, and the redirect of one key misleads the others of its slot.
+   */
+  reachedBy(key: string): readonly Ledger[] {
+    const { keyGroups, slotHash } = this.#genesis.settings;
+    if (keyGroups === '' && slotHash !== 'redis') return [this.ledgerOf(key)];
+    return this.withKeys.map(({ ledger }) => ledger);
   }
 
   /** Whether the group's settings and access policy match those of the meta group. */
