@@ -87,6 +87,7 @@ const sessionBodies = {
         traceparent,
         shedOps: omittedIfZero,
         clientConfirms: omittedIfZero,
+        isLease: omittedIfZero,
         consistency: { decode: 'readConsistency' },
       },
     },
@@ -104,6 +105,7 @@ const sessionBodies = {
         servesWaits: omittedIfZero,
         acceptsMixedBatches: omittedIfZero,
         servesTerms: omittedIfZero,
+        servesLeases: omittedIfZero,
         survivorUid: omittedIfZero,
         usesRedisHash: omittedIfZero,
       },
@@ -116,13 +118,19 @@ const sessionBodies = {
         outcome: { decode: 'readOutcome' },
         exceptions: { max: 'BATCH_OPS_MAX', decode: 'exceptionOf', encode: 'exceptionFields' },
         keepsResults: omittedIfZero,
+        leasedIndex: omittedIfZero,
       },
     },
     OpException: { fields: { code, result: view } },
     ReadResponse: {
       proto: 'ReadAnswer',
       kind: 'read',
-      fields: { code, results: { max: 'BATCH_OPS_MAX' }, unconfirmed: { isOmitted: true } },
+      fields: {
+        code,
+        results: { max: 'BATCH_OPS_MAX' },
+        unconfirmed: { isOmitted: true },
+        leasedIndex: omittedIfZero,
+      },
     },
     ReadResult: {
       fields: {
@@ -146,12 +154,13 @@ const opValues = {
   ],
   exports: [
     ...each('decode encode', 'ClearRange ClearPage CountPage ChangesRange WatchRequest'),
-    ...each('decode encode', 'CacheRead NearState'),
+    ...each('decode encode', 'CacheRead NearState LeaseRequest'),
     ...each('decode write', 'ScanPage WatchPart TransactionResult'),
     ...names('decodeScanRange encodeTextRange decodeStepArguments encodeStep writeKeyCondition'),
   ],
   messages: {
     ClearRange: { fields: { keyLayout: omittedIfZero } },
+    NearState: { fields: { hasLease: omittedIfZero } },
     WatchRequest: { isRequest: true, fields: { keysOnly: omittedIfZero } },
     WatchPosition: { isRequest: true },
     ClearPage: { proto: 'ClearResponse' },

@@ -45,6 +45,7 @@ export type {
   TrackedLoad,
 } from './caching/options/cached-options.js';
 export type {
+  CachedNearOptions,
   CacheStats,
   GetOrSetManyOptions,
   GetOrSetOptions,

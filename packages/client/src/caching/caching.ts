@@ -21,7 +21,7 @@ import { type Grow, ParsedValues } from './near/parsed-values.js';
 import { Scopes } from './near/scopes.js';
 import { CacheOps } from './ops/cache-ops.js';
 import type { UnsentInvalidations } from './ops/unsent-invalidations.js';
-import type { NearOptions } from './options/caching-options.js';
+import type { CachedNearOptions } from './options/caching-options.js';
 
 interface CachingParts extends Pick<Caching, 'calls' | 'client' | 'ownWrites' | 'unsent'> {
   readonly locks: LockClient;
@@ -64,8 +64,8 @@ export class Caching {
     this.time = time;
     this.ownWrites = parts.ownWrites;
     this.ops = new CacheOps(calls);
-    this.loadTokens = new LoadTokens(calls, this.ops);
     this.scopes = new Scopes(time);
+    this.loadTokens = new LoadTokens(calls, this.ops, this.scopes);
     const ofLoads: LockClient = {
       set: (...args) => this.ownWrites.ofLoad(() => locks.set(...args)),
       delete: (...args) => this.ownWrites.ofLoad(() => locks.delete(...args)),
@@ -80,11 +80,11 @@ export class Caching {
     this.unsent = parts.unsent;
     const sizeOf = (bytes: Uint8Array, grow: Grow, tags: readonly string[]): number =>
       this.parsed.sizeOf(bytes, grow) + stampMemoryOf(bytes, tags);
-    const ports = { time, scopes: this.scopes, sync: this.ops.sync, sizeOf };
+    const ports = { time, scopes: this.scopes, sync: this.ops.sync, lease: this.ops.lease, sizeOf };
     this.#near = new NearStore(ports, maxBytes);
   }
 
-  keysWith(prefix: string, near: NearOptions | undefined): CachedKeys {
+  keysWith(prefix: string, near: CachedNearOptions | undefined): CachedKeys {
     return new CachedKeys(this, prefix, near);
   }
 

@@ -55,8 +55,9 @@ export class Invalidations {
   }
 
   /**
-   * Sends one batch at a time, so that no number of tags fills the client's queue. With
-   * `keepsPlace`, all remaining batches are submitted before any later call of the client.
+   * Commits one batch at a time, so that no number of tags fills the client's queue. Their waits
+   * for leases overlap. With `keepsPlace`, all remaining batches are submitted before any later
+   * call of the client.
    */
   async #send(
     table: OptionTable,
@@ -66,18 +67,21 @@ export class Invalidations {
   ): Promise<void> {
     const batches = [...batchesOf(tags)];
     const sent: Promise<unknown>[] = [];
+    const committed: Promise<unknown>[] = [];
     let next = 0;
     const submitNext = (exceedsQueue: boolean): void => {
       const at = next++;
       const invalidated = batches[at]!;
       const single = opFor.invalidateTag(invalidated[0]!);
       const op: SubmittedOp = tags.length === 1 ? single : { ...single, invalidated };
-      const submit: Core['submit'] = (caller, ...rest) =>
-        this.#core.submit(Object.assign(caller, { backlog, exceedsQueue }), ...rest);
-      const result = this.#calls.single(table, op.key, () => op, existence, options, { submit });
+      committed[at] = new Promise<void>((onCommitted, reject) => {
+        const submit: Core['submit'] = (caller, ...rest) =>
+          this.#core.submit(Object.assign(caller, { backlog, exceedsQueue, onCommitted }), ...rest);
+        sent[at] = this.#calls.single(table, op.key, () => op, existence, options, { submit });
+        sent[at].then(() => onCommitted(), reject);
+      });
       // Only the first failure is awaited.
-      result.catch(() => undefined);
-      sent[at] = result;
+      committed[at].catch(() => undefined);
     };
     const backlog: Backlog = {
       submitBefore: () => {
@@ -90,8 +94,9 @@ export class Invalidations {
     try {
       for (const at of batches.keys()) {
         if (at === next) submitNext(false);
-        await sent[at];
+        await committed[at];
       }
+      await Promise.all(sent);
     } catch (cause) {
       if (next < 2 || !(cause instanceof CasheError) || cause.outcome === 'unknown') throw cause;
       const message = `${cause.message}; it may have taken effect for some tags`;

@@ -7,6 +7,7 @@ import { bytesOf, type ValueFormat, type ValueOf } from '../calls/values.js';
 import { type Convert, converts } from '../keys/conversions.js';
 import type { Entry, Expiry, GetOptions, Tagged } from '../keys/options.js';
 import { checkedTags } from '../keys/set-entries.js';
+import type { Scopes } from './near/scopes.js';
 import type { CacheOps } from './ops/cache-ops.js';
 import { cachingTables } from './options/tables.js';
 
@@ -29,10 +30,12 @@ export interface GetForLoadResult<V> {
 export class LoadTokens {
   readonly #calls: Calls;
   readonly #ops: CacheOps;
+  readonly #scopes: Scopes;
 
-  constructor(calls: Calls, ops: CacheOps) {
+  constructor(calls: Calls, ops: CacheOps, scopes: Scopes) {
     this.#calls = calls;
     this.#ops = ops;
+    this.#scopes = scopes;
   }
 
   async get<F extends ValueFormat>(
@@ -54,6 +57,7 @@ export class LoadTokens {
       (await this.#ops.read(key, query, policy, options.signal)) ?? {};
     // An entry in its stale period comes with a token, and counts as a miss.
     if (entry === undefined || token !== undefined) {
+      this.#scopes.gotLoadToken();
       return { entry: undefined, loadToken: token, generation };
     }
     const convert = converts[options.as ?? defaultFormat] as Convert<ValueOf<F>>;

@@ -83,6 +83,10 @@ export class Calls {
     });
   }
 
+  get leases(): Core['leases'] {
+    return this.#core.leases;
+  }
+
   failsFast(key: string): boolean {
     return this.#core.failsFast?.(key) === true;
   }

@@ -20,6 +20,7 @@ export {
   sourceTag,
 } from './ops/cache-read.js';
 export type { ClearPage } from './ops/clear.js';
+export { LEASE_MS } from './ops/client-lease.js';
 export { COUNT_MAX, COUNT_MIN, type Count } from './ops/counter.js';
 export {
   decodeClearPage,

@@ -397,6 +397,13 @@ export type {
   ClearRange,
 } from './ops/clear.js';
 export {
+  LEASE_MS,
+  LEASE_TAGS_MAX,
+  LEASE_WAIT_MS,
+  type LeaseRequest,
+  type LeaseWait,
+} from './ops/client-lease.js';
+export {
   COUNT_MAX,
   COUNT_MIN,
   type Count,
@@ -410,6 +417,7 @@ export {
   decodeClearPage,
   decodeClearRange,
   decodeCountPage,
+  decodeLeaseRequest,
   decodeScanPage,
   decodeScanRange,
   decodeTransactionResult,
@@ -417,6 +425,7 @@ export {
   encodeClearPage,
   encodeClearRange,
   encodeCountPage,
+  encodeLeaseRequest,
   encodeNearState,
   encodeStep,
 } from './ops/gen/values.js';

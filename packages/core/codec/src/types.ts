@@ -175,6 +175,8 @@ export type ControlOp =
       /** The shard keeps as much of its former budget as it uses. */
       readonly isSoft?: boolean | undefined;
     }
+  /** Records whether clients may hold leases on the group, for its later leaders. */
+  | { readonly kind: 'markLeases'; readonly isMarked: boolean }
   /**
    * Imports one chunk of migrated keys (an encoded `MovedKeys`). If `attempt` is 0, it instead
    * deletes the listed keys, whose slots this group does not own.
@@ -340,6 +342,8 @@ export interface ReadBatch {
   readonly shedOps?: number;
   /** The leader may skip its heartbeat round. See `ReadResponse.unconfirmed`. */
   readonly clientConfirms?: boolean | undefined;
+  /** `ops` is an encoded `LeaseRequest`. */
+  readonly isLease?: boolean | undefined;
 }
 export interface TermsRequest {
   readonly kind: 'terms';
@@ -386,6 +390,7 @@ export interface ServerHello {
   readonly usesRedisHash?: boolean;
   readonly principal?: string | undefined;
   readonly servesTerms?: boolean;
+  readonly servesLeases?: boolean;
 }
 export interface WriteResponse {
   readonly kind: 'write';
@@ -397,6 +402,8 @@ export interface WriteResponse {
   readonly exceptions: readonly OpException[];
   /** An idle client need not close its session to free these results. */
   readonly keepsResults?: boolean;
+  /** Set while clients may hold leases on the shard. See `LeaseWait`. */
+  readonly leasedIndex?: number | undefined;
 }
 export interface ReadResponse {
   readonly kind: 'read';
@@ -408,6 +415,8 @@ export interface ReadResponse {
   readonly results: readonly ReadResult[];
   /** If set, the results may be used only once `isLeadershipConfirmed` holds for this report. */
   unconfirmed?: TermReport | undefined;
+  /** As in `WriteResponse`, for a batch that lists keys. */
+  leasedIndex?: number | undefined;
 }
 /** A replica's statement that it knows of no newer term. Only a leader lists voters. */
 export interface TermReport {

@@ -18,6 +18,7 @@ const dataControlKinds: ReadonlySet<ControlOp['kind'] | undefined> = new Set([
   'moveSlots',
   'moveKeys',
   'setBudget',
+  'markLeases',
 ]);
 
 export function isMeta(control: ControlOp | undefined): boolean {

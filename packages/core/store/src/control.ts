@@ -52,6 +52,10 @@ export function applyControl(
     const code = store.sessions.close(control.session, control.principal);
     return code === Code.OK ? controlDone : { code, message: '' };
   }
+  if (control.kind === 'markLeases') {
+    store.engine.hasLeaseMark = control.isMarked;
+    return controlDone;
+  }
   const isMetaGroup = store.genesis.groupId === 0;
   const rejection = isMetaGroup && regroupingRejection(control, store.settings(), store.groups());
   if (rejection) return rejection;

@@ -261,6 +261,10 @@ export class Store implements StateMachine {
     return this.engine.spans;
   }
 
+  get hasLeaseMark(): boolean {
+    return this.engine.hasLeaseMark;
+  }
+
   get isStaging(): boolean {
     return this.staged.parts.length > 0;
   }

@@ -228,6 +228,8 @@ export interface StateMachine {
    * Snapshots declare it, because they may hold whatever those entries have stored.
    */
   readonly loggedFormat: number;
+  /** Whether clients may hold leases on the shard. See docs/internals/caching.md#client-leases. */
+  readonly hasLeaseMark: boolean;
   /** Estimates the bytes of stored strings that applying the entry next would copy. */
   rewrittenBytes(entry: DecodedEntry): number;
   /** Advances past an entry that carries nothing for the state machine (no-op, configuration). */

@@ -31,7 +31,14 @@ import {
   type WriteBatch,
   type WriteResponse,
 } from '@cashe/codec';
-import { CacheReads, KeyChanges, KeyFeed, LoadMemory } from '@cashe/host/blocking';
+import {
+  CacheReads,
+  ClientLeases,
+  KeyChanges,
+  KeyFeed,
+  type LeasingShard,
+  LoadMemory,
+} from '@cashe/host/blocking';
 import {
   type AppliedEntry,
   createStore,
@@ -53,6 +60,8 @@ const BATCHES_MAX = 256;
 const BYTES_MAX = 16 * 1024 * 1024;
 /** All clients share this principal. */
 const PRINCIPAL = '';
+const ORIGIN = { principal: PRINCIPAL, address: '' };
+const LEASE_TICK_MS = 50;
 
 type Clock = Pick<TestClock, 'nowMs' | 'after'>;
 
@@ -66,6 +75,8 @@ export class TestNode {
   #expiryTimerMs = Number.POSITIVE_INFINITY;
   #cancelExpiryTimer: (() => void) | undefined;
   readonly #caching: CacheReads;
+  readonly #leases: ClientLeases;
+  #hasLeaseTimer = false;
   readonly #commands: TestCommands;
   readonly watches: TestWatches;
   readonly waiters: TestWaiters;
@@ -91,19 +102,33 @@ export class TestNode {
     const changes = new KeyChanges(() => this.#store);
     this.channels = new TestChannels(() => this.#store.settings().notifyKeyspaceEvents, changes);
     this.waiters = new TestWaiters(this.#store, changes, () => this.#clusterTimeMs());
-    const shard = {
+    const shard: LeasingShard = {
       group: 0,
       term: 1,
+      leads: true,
+      isSettled: true,
       store: this.#store,
-      access: { authorizer: () => undefined },
+      access: { authorizer: () => undefined, checkOpen: () => undefined },
+      barrier: (_deadlineMs, done) => {
+        done(Code.OK, '');
+        return true;
+      },
+      proposeControl: (control, _deadlineMs, done) => {
+        this.#apply({ control });
+        done();
+        return true;
+      },
     };
+    const ports = { feed: new KeyFeed(shard, changes), nowMs: () => clock.nowMs() };
     this.#caching = new CacheReads(shard, {
-      feed: new KeyFeed(shard, changes),
-      nowMs: () => clock.nowMs(),
+      ...ports,
       random: () => 0,
       memory: new LoadMemory(LOAD_TOKEN_BYTES_MAX, () => 0),
       unapplied: () => [],
     });
+    const log = { warn: () => undefined };
+    const leasing = { ...ports, reads: this.#caching, log, members: () => [] };
+    this.#leases = new ClientLeases(shard, leasing);
     this.#commands = new TestCommands(
       this.#store,
       changes,
@@ -130,8 +155,13 @@ export class TestNode {
       const leader = { group: 0, term: 1, nodeId: NODE, clientAddress: address };
       return [this.#hello(), { kind: 'leader', ...leader }];
     }
-    if (request.kind === 'write') return [this.#write(request)];
-    if (request.kind === 'read') return this.#read(request, connection);
+    if (request.kind === 'read' && request.isLease) {
+      this.#leases.receive(request, ORIGIN, (response) => connection.send(response));
+      this.#tickLeases();
+      return [];
+    }
+    if (request.kind === 'write') return [this.#write(request)].map(this.#withLeasedIndex);
+    if (request.kind === 'read') return this.#read(request, connection).map(this.#withLeasedIndex);
     const { transmission } = request;
     if (request.kind === 'terms') return [{ kind: 'terms', transmission, reports: [] }];
     if (request.kind === 'open') {
@@ -139,6 +169,22 @@ export class TestNode {
     }
     const { session } = request;
     return [this.#control({ kind: 'closeSession', session, principal: PRINCIPAL }, transmission)];
+  }
+
+  readonly #withLeasedIndex = (response: ReadResponse | WriteResponse): SessionResponse => {
+    const { leasedIndex } = this.#leases;
+    return leasedIndex === undefined ? response : { ...response, leasedIndex };
+  };
+
+  /** Ticks only while a request is held, so that advancing the clock by days costs nothing. */
+  #tickLeases(): void {
+    this.#leases.tick(this.#clock.nowMs());
+    if (this.#hasLeaseTimer || !(this.#leases.hasSyncs || this.#leases.hasWaits)) return;
+    this.#hasLeaseTimer = true;
+    this.#clock.after(LEASE_TICK_MS, () => {
+      this.#hasLeaseTimer = false;
+      this.#tickLeases();
+    });
   }
 
   admin(method: string, request: unknown, clientAddress: string): object {
@@ -171,6 +217,7 @@ export class TestNode {
       settingsHash: this.#store.settingsHash(),
       slots: [],
       servesWaits: true,
+      servesLeases: true,
       principal: PRINCIPAL,
     };
   }
@@ -297,6 +344,6 @@ export class TestNode {
     while (opRule(op.kind).isRange && !this.#store.order()) {}
     const result = this.#store.read(op, this.#clusterTimeMs(), this.#store.hints);
     if (op.cacheRead === undefined) return result;
-    return this.#caching.complete(op, result, { principal: PRINCIPAL, address: '' });
+    return this.#caching.complete(op, result, ORIGIN);
   }
 }

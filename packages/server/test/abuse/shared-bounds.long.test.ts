@@ -6,10 +6,16 @@ import { type SharedLimit, sharedLimits } from '@cashe/host';
 import { describe, expect, it } from '@jest/globals';
 import * as commands from './support/command-quota-scenarios.js';
 import * as group from './support/group-quota-scenarios.js';
+import * as leases from './support/lease-quota-scenarios.js';
 import * as port from './support/port-quota-scenarios.js';
 
 /** The type makes a missing scenario for any shared limit a compile error. */
-const walks: Record<SharedLimit, () => Promise<void>> = { ...port, ...group, ...commands };
+const walks: Record<SharedLimit, () => Promise<void>> = {
+  ...port,
+  ...group,
+  ...commands,
+  ...leases,
+};
 
 describe('a greedy caller cannot starve others', () => {
   it.each(Object.entries(sharedLimits))('%s: %s', async (name) => {

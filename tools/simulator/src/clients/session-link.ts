@@ -193,7 +193,8 @@ class FreshCheck {
 
   onRequest(request: SessionRequest): void {
     if (request.kind !== 'read' || request.consistency === Consistency.STALE) return;
-    const watched = this.#world.groups.at(request.group);
+    // The response to a lease request has no revision.
+    const watched = request.isLease ? undefined : this.#world.groups.at(request.group);
     if (watched !== undefined) {
       this.#pending.set(request.transmission, watched.ledger.counts().revision);
     }

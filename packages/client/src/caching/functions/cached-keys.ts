@@ -13,7 +13,7 @@ import { LoadCall } from '../loading/load-call.js';
 import type { LoadPorts } from '../loading/ports.js';
 import { type Found, type Source, usable } from '../loading/source.js';
 import type { Verifier } from '../loading/verifier.js';
-import type { CacheStats, NearOptions } from '../options/caching-options.js';
+import type { CachedNearOptions, CacheStats } from '../options/caching-options.js';
 import { type Loader, type LoaderPorts, LoaderSource } from './loader-source.js';
 
 export type Counts = { -readonly [Name in keyof CacheStats]: number };
@@ -34,7 +34,7 @@ export class CachedKeys {
   readonly reader: KeyReader;
   readonly #caching: SharedCaching;
 
-  constructor(caching: SharedCaching, prefix: string, near?: NearOptions) {
+  constructor(caching: SharedCaching, prefix: string, near?: CachedNearOptions) {
     this.#caching = caching;
     this.prefix = prefix;
     this.reader = new KeyReader(caching, prefix, near);

@@ -2,6 +2,7 @@
 
 import { coarsenTags, nearRead, quoted, sourceIn, TAGS_MAX } from '@cashe/codec/api';
 import { checkedOptions, invalid } from '@cashe/engine/api';
+import { textOf } from '../../calls/values.js';
 import { exactJsonCodec } from '../../keys/codecs/exact-json.js';
 import type { ValueCodec } from '../../keys/codecs/types.js';
 import { keyTables } from '../../keys/options.js';
@@ -10,8 +11,9 @@ import type { LoaderOptions } from '../loading/loaded-values.js';
 import type { LoadPorts } from '../loading/ports.js';
 import type { SilentShards } from '../loading/silent-shards.js';
 import { usable } from '../loading/source.js';
+import type { JsonForm, ParsedValues } from '../near/parsed-values.js';
 import type { CachedExplanation, CachedOptions, Stamp } from '../options/cached-options.js';
-import type { NearOptions } from '../options/caching-options.js';
+import type { CachedNearOptions } from '../options/caching-options.js';
 import { cachingTables } from '../options/tables.js';
 import { versionOf } from './app-version.js';
 import { argumentKey, copyOfArgument } from './argument-key.js';
@@ -33,13 +35,14 @@ const CALL_TAGS_MAX = 32;
 export interface FunctionPorts extends LoadPorts {
   readonly functions: CachedFunctions;
   readonly silentShards: SilentShards;
+  readonly parsed: ParsedValues;
   readonly client: {
     invalidateTags(tags: string[]): Promise<void>;
     groupOf(key: string): number;
     /** The option of `connect`. */
     readonly failOpen: boolean | undefined;
   };
-  keysWith(prefix: string, near: NearOptions | undefined): CachedKeys;
+  keysWith(prefix: string, near: CachedNearOptions | undefined): CachedKeys;
 }
 
 export interface Identity<Args> {
@@ -69,13 +72,15 @@ export class Definition<Args extends unknown[], Value> {
   /** The hints of the function's latest run. */
   hints: ReadonlySet<string> | undefined;
   readonly payoff: Payoff = new Payoff();
+  /** Takes a result's stored form, and returns a new value at each call. */
+  readonly decode: (bytes: Uint8Array) => Value;
   loadMs = 0;
   readonly #caching: FunctionPorts;
   /** A digest of the function's code and version, which is the suffix of each result's key. */
   readonly #codeId: string;
   readonly #keyOf: CachedOptions<Args, Value>['key'];
   readonly #isByMap: ReturnType<typeof mapTestFor>;
-  readonly #codec: ValueCodec<Value>;
+  readonly #encode: ValueCodec<Value>['encode'];
   readonly #reasons = new Map<string, string>();
   #hasWarned = false;
 
@@ -94,20 +99,28 @@ export class Definition<Args extends unknown[], Value> {
     const given = caching.functions.tagsFor(checkedTags([this.allTag, ...(options.tags ?? [])]));
     const tags = coarsenTags(given.flatMap(withWiderTags), TAGS_MAX - CALL_TAGS_MAX);
     this.options = { ...options, loadTimeoutMs, storeInBackground, tags };
-    const nearOptions = near && checkedOptions(near === true ? {} : near, cachingTables.near);
-    this.keys = caching.keysWith(`${name}:`, nearOptions || undefined);
-    this.maxStaleMs = nearOptions ? nearOptions.maxStaleMs : undefined;
+    const nearOptions = near
+      ? checkedOptions(near === true ? {} : near, cachingTables.cachedNear)
+      : undefined;
+    if (nearOptions?.lease && nearOptions.maxStaleMs !== undefined) {
+      throw invalid('near takes either lease or maxStaleMs, because a leased hit is never stale');
+    }
+    this.keys = caching.keysWith(`${name}:`, nearOptions);
+    this.maxStaleMs = nearOptions?.maxStaleMs;
     this.isNear = this.keys.reader.isNear;
     this.#caching = caching;
     this.#keyOf = key;
     this.#isByMap = mapTestFor(run);
-    // An application's codec may return views of the bytes, which the near cache still holds.
-    this.#codec = codec
-      ? {
-          encode: (value) => codec.encode(value),
-          decode: (bytes) => codec.decode(new Uint8Array(bytes)),
-        }
-      : exactJsonCodec({ classes });
+    if (codec) {
+      this.#encode = (value) => codec.encode(value);
+      // An application's codec may return views of the bytes, which the near cache still holds.
+      this.decode = (bytes) => codec.decode(new Uint8Array(valueIn(bytes)));
+    } else {
+      const { encode, restorerOf } = exactJsonCodec<Value>({ classes });
+      const form: JsonForm = { textIn: (bytes) => textOf('', valueIn(bytes)), restorerOf };
+      this.#encode = encode;
+      this.decode = (bytes) => caching.parsed.decodeAs(form, bytes) as Value;
+    }
     const code = [
       versionOf(caching.client, version, `the cached function ${quoted(name)}`),
       `${key}`,
@@ -150,11 +163,7 @@ export class Definition<Args extends unknown[], Value> {
   }
 
   encode(key: string, value: Value, ttlMs: number, stamps: readonly Stamp[]): Uint8Array {
-    return storedForm(key, this.#codec.encode(value), ttlMs, stamps);
-  }
-
-  decode(bytes: Uint8Array): Value {
-    return this.#codec.decode(valueIn(bytes));
+    return storedForm(key, this.#encode(value), ttlMs, stamps);
   }
 
   noteReason(key: string, reason: string | undefined): void {

@@ -3,7 +3,7 @@ import type { CacheRead } from '@cashe/codec/api';
 import type { CallPolicy } from '../../calls/callers.js';
 import type { NearStore, Unstored } from '../near/near-store.js';
 import type { Lookup } from '../ops/cache-ops.js';
-import type { NearOptions } from '../options/caching-options.js';
+import type { CachedNearOptions } from '../options/caching-options.js';
 import type { LoadPorts } from './ports.js';
 import type { SilentShards } from './silent-shards.js';
 import { type Found, type Result, usable } from './source.js';
@@ -27,11 +27,13 @@ export class KeyReader {
   readonly #caching: LoadPorts;
   readonly #near: NearStore<Uint8Array> | undefined;
   readonly #maxStaleMs: number | undefined;
+  readonly #takesLeases: boolean;
 
-  constructor(caching: LoadPorts, prefix: string, near: NearOptions | undefined) {
+  constructor(caching: LoadPorts, prefix: string, near: CachedNearOptions | undefined) {
     this.#caching = caching;
     this.#near = near && caching.nearStoreFor(prefix);
     this.#maxStaleMs = near?.maxStaleMs;
+    this.#takesLeases = near?.lease === true;
   }
 
   /**
@@ -62,7 +64,7 @@ export class KeyReader {
     // Without `maxStaleMs`, `sinceMs` already covers the loads that are running.
     const loadMs = this.#maxStaleMs === undefined ? Number.NEGATIVE_INFINITY : scopes.loadMs;
     const local = (key: string): Found => {
-      const kept = near.lookUp(key, sinceMs, loadMs);
+      const kept = this.#leased(key, sinceMsMin) ?? near.lookUp(key, sinceMs, loadMs);
       return usable(kept, reading.graceMs) && kept;
     };
     const found = keys.map(local);
@@ -83,9 +85,26 @@ export class KeyReader {
     });
   }
 
+  /** Returns the key's value if a read that begins now can take it from memory without a sync. */
+  peek(key: string): Found {
+    const leased = this.#leased(key, Number.NEGATIVE_INFINITY);
+    if (leased !== undefined) return leased;
+    const { scopes } = this.#caching;
+    if (this.#maxStaleMs !== undefined) this.#near?.keepWithin(this.#maxStaleMs);
+    else if (!scopes.isInside) return undefined;
+    return this.#near?.lookUp(key, scopes.sinceMs(this.#maxStaleMs), scopes.loadMs);
+  }
+
+  #leased(key: string, sinceMsMin: number): Found {
+    if (!this.#takesLeases || !this.#near!.isLeased(key)) return undefined;
+    const { scopes } = this.#caching;
+    return this.#near!.lookUp(key, Math.max(scopes.leasedSinceMs(), sinceMsMin), scopes.loadMs);
+  }
+
   /** Starts the sync that a read of the key would need, and returns that read's time. */
   syncAhead(key: string): number | undefined {
     if (this.#near === undefined || this.#maxStaleMs !== undefined) return undefined;
+    if (this.#takesLeases && this.#near.isLeased(key)) return undefined;
     const { scopes } = this.#caching;
     const sinceMs = scopes.sinceMs(undefined);
     this.#near.syncAhead(sinceMs, scopes.isInside ? undefined : key);

@@ -8,6 +8,7 @@ import {
   type NearSync,
 } from '@cashe/codec/api';
 import { nextTurn } from '@cashe/engine/api';
+import { type LeasePorts, NearLease } from './near-lease.js';
 
 /** With this many syncs in flight, further reads share one sync, sent when any of them ends. */
 const SYNCS_MAX = 8;
@@ -17,8 +18,7 @@ const USED_KEYS_LENGTH_MAX = 65_536;
 /** A key of this length has room for the suffix of a routing key. */
 const ROUTED_LENGTH_MAX = 4_096;
 
-export interface ShardPorts {
-  nowMs(): number;
+export interface ShardPorts extends LeasePorts {
   /** Returns the same array until the prefixes change. */
   prefixes(): readonly string[];
   /** Resolves with undefined if the node's release has no syncs. */
@@ -38,6 +38,7 @@ export class NearShard {
   confirmedMs: number = Number.NEGATIVE_INFINITY;
   /** A value that was read before this offset may have missed a tag's invalidation. */
   offsetMin: number;
+  readonly lease: NearLease;
   readonly #ports: ShardPorts;
   readonly #routingKey: string;
   #offset: number;
@@ -56,6 +57,7 @@ export class NearShard {
     this.#offset = offset;
     this.#ports = ports;
     this.#routingKey = routingKeyOf(key);
+    this.lease = new NearLease(ports, this);
   }
 
   /** Queues a recency hint. Returns false if the next report is full. */
@@ -103,23 +105,33 @@ export class NearShard {
   }
 
   async #catchUp(sentMs: number): Promise<void> {
-    const prefixes = this.#ports.prefixes();
-    const usedKeys = this.#takeUsedKeys(sentMs);
-    const request = { epoch: this.epoch, offset: this.#offset, prefixes, usedKeys };
+    const request = this.syncAt(sentMs);
     // If the sync fails, the waiting calls read from the cluster, and get their own errors.
     const state = await this.#ports.sync(this.#routingKey, request).catch(() => 'failed' as const);
     if (state === 'failed') return;
-    if (state === undefined || state.hasGap) return this.#ports.lost(this);
+    const offset = this.#offset;
+    this.apply(request, state, sentMs);
+    if (state?.hasMore && this.#offset > offset) void this.sync(this.#ports.nowMs());
+  }
+
+  syncAt(sentMs: number): NearSync {
+    const usedKeys = this.#takeUsedKeys(sentMs);
+    return { epoch: this.epoch, offset: this.#offset, prefixes: this.#ports.prefixes(), usedKeys };
+  }
+
+  apply({ prefixes }: NearSync, state: NearState | undefined, sentMs: number): void {
+    if (state === undefined || state.hasGap) {
+      this.#ports.lost(this);
+      return;
+    }
     // The response lacks the changes of a prefix that was added meanwhile.
     if (prefixes !== this.#ports.prefixes()) return;
     for (const change of state.changes) {
       if (change.isTag) this.offsetMin = Math.max(this.offsetMin, change.offset + 1);
       this.#ports.changed(this, change);
     }
-    const hasAdvanced = state.offset > this.#offset;
-    if (hasAdvanced) this.#offset = state.offset;
+    this.#offset = Math.max(this.#offset, state.offset);
     if (!state.hasMore) this.confirmedMs = Math.max(this.confirmedMs, sentMs);
-    else if (hasAdvanced) void this.sync(this.#ports.nowMs());
   }
 
   #takeUsedKeys(nowMs: number): readonly string[] {

@@ -1,7 +1,7 @@
 /**
  * Values in process memory. A value is served only if it was read after the call's time, or if all
- * changes of its shard have been applied up to a sync that was sent after that time. See
- * docs/internals/caching.md#the-near-cache.
+ * changes of its shard have been applied up to a sync that was sent after that time, or under
+ * a lease. See docs/internals/caching.md#the-near-cache.
  */
 import { HIDDEN_TAG, NEAR_PREFIXES_MAX, type NearChange, wildcardsOf } from '@cashe/codec/api';
 import { sleep, type Time } from '@cashe/engine/api';
@@ -77,6 +77,7 @@ interface NearPorts<V> {
   readonly time: Time;
   readonly scopes: Scopes;
   readonly sync: ShardPorts['sync'];
+  readonly lease: ShardPorts['lease'];
   sizeOf(value: V, grow: Grow, tags: readonly string[]): number;
 }
 
@@ -100,8 +101,10 @@ export class NearStore<V> {
     this.#entries = new NearEntries(maxBytes + ENTRY_BYTES);
     this.#shardPorts = {
       nowMs: () => ports.scopes.nowMs(),
+      clockSteps: () => ports.scopes.clockSteps,
       prefixes: () => this.#prefixes,
       sync: ports.sync,
+      lease: ports.lease,
       changed: (shard, change) => this.#apply(shard, change),
       lost: (shard) => this.#forget(shard),
     };
@@ -139,6 +142,18 @@ export class NearStore<V> {
     const { revision, ttlMs, value, version } = read;
     if (ttlMs === undefined) return read;
     return { value, revision, version, ttlMs: Math.ceil(expiryMs - nowMs) };
+  }
+
+  /**
+   * Whether the key's entry has no invalidation that has returned by now. A lease cannot show that
+   * for an unstored value, or for a tag that the client may not read.
+   */
+  isLeased(key: string): boolean {
+    const { scopes } = this.#ports;
+    const entry = this.#entries.get(key);
+    if (entry?.shard === undefined || entry.tags.includes(HIDDEN_TAG)) return false;
+    scopes.boundedCaches.add(this);
+    return entry.shard.lease.covers(scopes.nowMs());
   }
 
   #isCurrent({ key, read }: NearEntry<V>, atMs: number): boolean {
@@ -334,6 +349,7 @@ export class NearStore<V> {
   #forget(shard: NearShard): void {
     if (this.#shards.get(shard.group) !== shard) return;
     this.#shards.delete(shard.group);
+    shard.lease.end();
     this.#entries.removeIf((entry) => entry.shard === shard);
   }
 
@@ -372,6 +388,7 @@ export class NearStore<V> {
     this.#isClosed = true;
     this.#ports.scopes.boundedCaches.delete(this);
     this.#refresh?.cancel();
+    for (const { lease } of this.#shards.values()) lease.end();
     this.#shards.clear();
     this.written('prefix', '');
   }

@@ -18,6 +18,23 @@ interface Template {
   readonly next: Template | undefined;
 }
 
+type Restore = (json: unknown) => unknown;
+
+/** How bytes hold a value as JSON. */
+export interface JsonForm {
+  textIn(bytes: Uint8Array): string;
+  /** Returns a function that turns the parsed text into the value, unless it is the value. */
+  restorerOf(text: string): Restore | undefined;
+}
+
+const plainJson: JsonForm = { textIn: (bytes) => textOf('', bytes), restorerOf: () => undefined };
+
+interface Parsed {
+  readonly form: JsonForm;
+  readonly template: Template;
+  readonly restore: Restore | undefined;
+}
+
 /** Adds to the size of a value in the near cache. Returns false if the cache cannot keep that. */
 export type Grow = (bytes: number) => boolean;
 
@@ -31,7 +48,7 @@ interface Unparsed {
 }
 
 export class ParsedValues {
-  readonly #known = new WeakMap<Uint8Array, Template | Unparsed>();
+  readonly #known = new WeakMap<Uint8Array, Parsed | Unparsed>();
 
   /** Returns the size of bytes that enter the near cache. Their parsed form is added later. */
   readonly sizeOf = (bytes: Uint8Array, grow: Grow): number => {
@@ -40,21 +57,28 @@ export class ParsedValues {
   };
 
   /** Returns a new value at each call. The bytes must never change. */
-  readonly decode = (bytes: Uint8Array): unknown => {
+  readonly decode = (bytes: Uint8Array): unknown => this.decodeAs(plainJson, bytes);
+
+  decodeAs(form: JsonForm, bytes: Uint8Array): unknown {
     const known = this.#known.get(bytes);
-    if (known !== undefined && 'tree' in known) return copyOf(known);
-    const value: unknown = JSON.parse(textOf('', bytes));
-    if (known === undefined) return value;
-    if (!known.wasRead) {
-      known.wasRead = true;
-      return value;
+    if (known !== undefined && 'form' in known && known.form === form) {
+      const copy = copyOf(known.template);
+      return known.restore ? known.restore(copy) : copy;
     }
-    this.#known.delete(bytes);
-    if (!isTree(value) || !known.grow(heapBytesOf(value, TEMPLATE_BYTES))) return value;
-    const template = templateOf(value, '', undefined);
-    this.#known.set(bytes, template);
-    return copyOf(template);
-  };
+    const text = form.textIn(bytes);
+    const restore = form.restorerOf(text);
+    let json: unknown = JSON.parse(text);
+    if (known !== undefined && 'grow' in known) {
+      if (known.wasRead) this.#known.delete(bytes);
+      if (known.wasRead && isTree(json) && known.grow(heapBytesOf(json, TEMPLATE_BYTES))) {
+        const template = templateOf(json, '', undefined);
+        this.#known.set(bytes, { form, template, restore });
+        json = copyOf(template);
+      }
+      known.wasRead = true;
+    }
+    return restore ? restore(json) : json;
+  }
 }
 
 function isTree(value: unknown): value is Tree {

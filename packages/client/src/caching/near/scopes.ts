@@ -45,6 +45,8 @@ interface RunningLoad {
 export class Scopes {
   /** Set by a near cache or a data source. Before Node.js 24, a scope slows all promises. */
   isNeeded = false;
+  /** How often `nowMs` has seen the wall clock step, in either direction. */
+  clockSteps = 0;
   readonly boundedCaches: Set<BoundedCache> = new Set();
   readonly boundedLogs: Set<BoundedCache> = new Set();
   readonly #time: Time;
@@ -55,6 +57,8 @@ export class Scopes {
   /** When the client last acquired a lock, and last ran a write whose keys it does not know. */
   #lockedMs = Number.NEGATIVE_INFINITY;
   #wroteMs = Number.NEGATIVE_INFINITY;
+  /** When the application last got a load token, for a load that the client cannot observe. */
+  #tokenMs = Number.NEGATIVE_INFINITY;
   /** Oldest first. */
   readonly #loads: RunningLoad[] = [];
   #unstampedCount = 0;
@@ -69,6 +73,7 @@ export class Scopes {
     const leadMs = (this.#time.wallMs?.() ?? monotonicMs) - monotonicMs;
     const gainedMs = leadMs - this.#wallLeadMs;
     if (gainedMs >= SUSPENDED_MS_MIN) this.#suspendedMs += gainedMs;
+    if (Math.abs(gainedMs) >= SUSPENDED_MS_MIN) this.clockSteps += 1;
     this.#wallLeadMs = leadMs;
     this.#lastMs = Math.max(monotonicMs + this.#suspendedMs, this.#lastMs + INSTANT_MS);
     return this.#lastMs;
@@ -190,6 +195,18 @@ export class Scopes {
         ? Math.max(this.beganMs(), this.#wroteMs, this.loadMs)
         : Math.max(this.nowMs() - maxStaleMs, this.#ownLoadMs);
     return Math.max(ownMs, this.#lockedMs);
+  }
+
+  /**
+   * Returns the time of a read under a lease. An invalidation is applied before it returns, so a
+   * load that begins in between has a valid token, and must not rely on the lease.
+   */
+  leasedSinceMs(): number {
+    return Math.max(this.#ownLoadMs, this.#lockedMs, this.#tokenMs);
+  }
+
+  gotLoadToken(): void {
+    this.#tokenMs = this.nowMs();
   }
 
   /** A lock's holder must see the writes of the previous one. */

@@ -109,6 +109,16 @@ export class CacheOps {
     return (await this.#calls.read(op, lookup, policy, this.#closed.signal)).near;
   };
 
+  readonly lease = (
+    group: number,
+    sync: NearSync | undefined,
+    done: (state?: NearState) => void,
+  ): void =>
+    this.#calls.leases.renew(group, sync, (response) => {
+      const near = response?.results[0]?.near;
+      done(near && decodeNearState(near));
+    });
+
   /** `graceMs` is recorded as the entry's stale period, and must be part of its TTL. */
   store(
     key: string,

@@ -3,7 +3,7 @@
 import type { Untyped } from '../../calls/type-helpers.js';
 import type { CachedClass } from '../../keys/codecs/exact-json.js';
 import type { ValueCodec } from '../../keys/codecs/types.js';
-import type { CacheStats, LoadedTtl, LoadOptions, NearOptions } from './caching-options.js';
+import type { CachedNearOptions, CacheStats, LoadedTtl, LoadOptions } from './caching-options.js';
 
 /**
  * Unlike in `getOrSet`, `near`, `storeInBackground` and `failOpen` are on by default, and
@@ -24,7 +24,7 @@ export interface CachedOptions<Args extends unknown[], Value>
   /** Tags that all of the function's results depend on. */
   readonly tags?: readonly string[] | undefined;
   /** Also keeps results in the memory of this process. Default: true. */
-  readonly near?: boolean | NearOptions | undefined;
+  readonly near?: boolean | CachedNearOptions | undefined;
   /** Replaces the client's `appVersion`, so that the function's results outlive deployments. */
   readonly version?: string | number | undefined;
   /** Returns what identifies a result, such as an id or an array. Default: all the arguments. */

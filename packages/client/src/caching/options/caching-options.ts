@@ -101,6 +101,14 @@ export interface NearOptions {
   readonly maxStaleMs?: number | undefined;
 }
 
+export interface CachedNearOptions extends NearOptions {
+  /**
+   * A hit needs no round trip, and is still never older than an invalidation that has returned.
+   * Instead, invalidations wait for this process, for about half a second at most.
+   */
+  readonly lease?: boolean | undefined;
+}
+
 /** Counts the keys that were read by `getOrSet`, `getOrSetMany` and near caches. */
 export interface CacheStats {
   /** Served from the memory of this process. */

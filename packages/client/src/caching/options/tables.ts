@@ -25,6 +25,7 @@ import { tags, ttl } from '../../keys/options.js';
 import { lockTtl } from '../../locks/options.js';
 import type { CachedOptions, DataSourceOptions } from './cached-options.js';
 import type {
+  CachedNearOptions,
   GetOrSetManyOptions,
   GetOrSetOptions,
   LoadedTtl,
@@ -54,6 +55,8 @@ const loadingCall = { ttlMs: ttl, ...loading, tags, ...callRules, as: format };
 export const getOrSet: OptionRules<GetOrSetOptions> = { ...loadingCall, lock: oneOf('cluster') };
 const getOrSetMany: OptionRules<GetOrSetManyOptions> = loadingCall;
 const near: OptionRules<NearOptions> = { maxStaleMs: wholeNumber };
+const cachedNear: OptionRules<CachedNearOptions> = { ...near, lease: flag };
+const NO_LEASES = 'only cached functions take leases, because writes of keys do not wait for them';
 export const codec: OptionRule = rule(
   'an object with encode and decode, such as jsonCodec()',
   (value) => hasMethod(value, 'encode') || hasMethod(value, 'decode'),
@@ -98,6 +101,7 @@ type CachingTableName =
   | 'cached'
   | 'addSource'
   | 'near'
+  | 'cachedNear'
   | 'invalidateTag'
   | 'invalidateTags';
 
@@ -108,7 +112,8 @@ export const cachingTables: Readonly<Record<CachingTableName, OptionTable>> = {
   getOrSetMany: table('getOrSetMany', getOrSetMany, expires),
   cached: table('cached', cached, expires),
   addSource: table('addSource', addSource, "{ name: 'shop', maxLagMs: 1000, catchUp }"),
-  near: table('near', near, '{ maxStaleMs: 1000 }'),
+  near: { ...table('near', near, '{ maxStaleMs: 1000 }'), places: [[/^lease$/, NO_LEASES]] },
+  cachedNear: table('near', cachedNear, '{ lease: true }'),
   invalidateTag: table('invalidateTag', callRules, waits),
   invalidateTags: table('invalidateTags', callRules, waits),
 };

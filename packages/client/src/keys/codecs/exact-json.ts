@@ -21,6 +21,11 @@ export interface CachedClass<Instance = unknown, Data = unknown> {
   decode(data: Data): Instance;
 }
 
+interface ExactCodec<V> extends ValueCodec<V> {
+  /** Returns the step that follows `JSON.parse` in `decode`, if the text needs one. */
+  restorerOf(text: string): ((json: unknown) => unknown) | undefined;
+}
+
 const CLASS_TAG_PREFIX = 'class ';
 
 /**
@@ -29,7 +34,7 @@ const CLASS_TAG_PREFIX = 'class ';
  */
 export function exactJsonCodec<V>(
   options: { readonly classes?: readonly CachedClass[] | undefined } = {},
-): ValueCodec<V> {
+): ExactCodec<V> {
   const byTag = classesByTag(options.classes ?? []);
   const byPrototype = new Map([...byTag.values()].map((one) => [one.type.prototype, one]));
   const revive = (tag: unknown, content: unknown): unknown => {
@@ -38,12 +43,16 @@ export function exactJsonCodec<V>(
     if (known !== undefined) return known.decode(content);
     throw new TypeError(`the stored type ${quoted(String(tag))} is not in the option classes`);
   };
+  const restore = (json: unknown): unknown => unpacked(json, revive);
+  const restorerOf: ExactCodec<V>['restorerOf'] = (text) =>
+    text.includes(TAG) ? restore : undefined;
   return {
+    restorerOf,
     encode: (value) => JSON.stringify(packedExactly(value, byPrototype)),
     decode: (bytes) => {
       const text = textOf('', bytes);
       const json: unknown = JSON.parse(text);
-      return (text.includes(TAG) ? unpacked(json, revive) : json) as V;
+      return (restorerOf(text) ? restore(json) : json) as V;
     },
   };
 }

@@ -39,4 +39,6 @@ export const FeatureFormat = {
 
   /** The idempotency record of a failed script says if the script has written nothing. */
   scriptRecordMarks: 26,
+  /** A shard records whether clients may hold leases. Each node's invalidations wait for those. */
+  clientLeases: 26,
 } as const;

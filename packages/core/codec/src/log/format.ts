@@ -30,6 +30,7 @@ export function formatOfGroups(groupCount: number): number {
  * same for ops.
  */
 export function formatVersionOf(control: ControlOp | undefined): number {
+  if (control?.kind === 'markLeases') return FeatureFormat.clientLeases;
   if (control?.kind !== 'changeSettings') return BASE_FORMAT;
   const { changes } = control;
   return formatOfSettings(changeableSettings.filter((name) => changes[name] !== undefined));

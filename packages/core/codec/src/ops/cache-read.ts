@@ -35,6 +35,7 @@ export interface NearState {
   readonly changes: readonly NearChange[];
   readonly hasGap: boolean;
   readonly hasMore: boolean;
+  readonly hasLease?: boolean | undefined;
 }
 
 /** Stands for every tag that the client may not read. No real tag is empty. */

@@ -420,6 +420,7 @@ const control: fc.Arbitrary<ControlOp> = fc.oneof(
     revision: uint64,
   }),
   fc.record({ kind: kind('setBudget'), slots: uint32, partner: uint32, pool: uint32 }),
+  fc.record({ kind: kind('markLeases'), isMarked: fc.boolean() }),
   fc.record({ kind: kind('moveKeys'), attempt: uint64, portion: uint64, keys: movedKeys }),
   fc.record({ kind: kind('setAccess'), policy: policies, expectedRevision: uint64 }),
   fc.record({ kind: kind('changeSettings'), changes: settingsChanges, revision: uint64 }),

@@ -51,15 +51,19 @@ export class CallLedger {
     isApplied = true,
     payload?: OpPayload,
   ): void {
-    if (!this.#settle(call, 'committed')) return;
-    call.circuit?.responded();
-    call.caller.onWritten(call.index, revision, found, isApplied, payload);
+    if (this.succeeded(call))
+      call.caller.onWritten(call.index, revision, found, isApplied, payload);
   }
 
   read(call: OpCall, result: ReadResult, ageMs: number): void {
-    if (!this.#settle(call, 'committed')) return;
+    if (this.succeeded(call)) call.caller.onRead(call.index, result, ageMs);
+  }
+
+  /** Settles the call, but does not notify its caller. Returns false if it was settled before. */
+  succeeded(call: OpCall): boolean {
+    if (!this.#settle(call, 'committed')) return false;
     call.circuit?.responded();
-    call.caller.onRead(call.index, result, ageMs);
+    return true;
   }
 
   failed(call: OpCall, failure: Failure): void {

@@ -104,6 +104,8 @@ export interface Caller {
    * the replica's state may be; it is 0 for linearizable reads.
    */
   onRead(index: number, result: ReadResult, ageMs: number): void;
+  /** Reports that an invalidation or a clear has committed, if its result waits for leases. */
+  onCommitted?(): void;
   /** Reports how many bytes a scan has buffered while it waits for the pages of other shards. */
   onPages?(bytes: number): void;
   onFailed(index: number, error: CasheError): void;

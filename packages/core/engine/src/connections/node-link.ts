@@ -221,7 +221,7 @@ export class NodeLink {
     this.#state.link.send(request);
   }
 
-  /** Sends a long poll. The node must have announced `servesWaits`. */
+  /** Sends a long poll. The node must have announced `servesWaits` or `servesLeases`. */
   poll(request: SessionRequest, transmission: Transmission): void {
     if (this.#state.kind !== 'ready') throw new Error('a link that is not ready cannot send');
     this.#polls.set(transmission.id, transmission);

@@ -21,6 +21,7 @@ import { CircuitBreakers } from '../calls/circuit-breaker.js';
 import { type Caller, idleCaller, OpCall } from '../calls/op-call.js';
 import { AnnouncedPauses } from '../connections/announced-pauses.js';
 import { KnownHistory, type NodeHistory } from '../connections/known-history.js';
+import { LeaseRequests } from '../connections/lease-requests.js';
 import { Mismatches } from '../connections/mismatches.js';
 import type { NodeLink } from '../connections/node-link.js';
 import { NodeLinks } from '../connections/node-links.js';
@@ -28,6 +29,7 @@ import { ReentrancyGuard } from '../connections/reentrancy-guard.js';
 import { type PollResponse, pollOwner } from '../connections/transmission.js';
 import type { Failure } from '../error.js';
 import { queryGroups } from '../fan-out/clear-call.js';
+import { LeasedCalls } from '../fan-out/leased-calls.js';
 import type { GroupLane } from '../lanes/group-lane.js';
 import type { LaneContext } from '../lanes/lane-context.js';
 import { errorCodeOf } from '../lanes/retry.js';
@@ -49,6 +51,7 @@ export interface Core {
   readonly pauses: AnnouncedPauses;
   readonly keyGroups: KnownKeyGroups;
   readonly backlogs: Backlogs;
+  readonly leases: Pick<LeaseRequests, 'renew'>;
   /**
    * Submits one op. The caller is notified exactly once, with `index`. This happens synchronously
    * only if the op is rejected.
@@ -144,6 +147,8 @@ class ClientCore implements Core {
   readonly pauses = new AnnouncedPauses();
   readonly backlogs = new Backlogs();
   readonly keyGroups: KnownKeyGroups;
+  readonly leases: LeaseRequests;
+  readonly #leased: LeasedCalls;
   readonly #ports: Ports;
   readonly #options: CoreOptions;
   readonly #reentrancyGuard = new ReentrancyGuard();
@@ -195,6 +200,12 @@ class ClientCore implements Core {
     this.#ledger = new CallLedger(() => this.#releaseRoom(), outage);
     this.keyGroups = new KnownKeyGroups(this.#ledger, ports);
     this.#context = this.#laneContext();
+    const onEnd = (): void => {
+      if (this.#state === 'closing') this.#scheduleFlush();
+    };
+    this.leases = new LeaseRequests(this.#context, onEnd);
+    const position = (): number => this.#lastPosition;
+    this.#leased = new LeasedCalls({ ...this.#context, requests: this.leases, position, onEnd });
     this.#lanes = new Lanes(this.#context);
     this.#coalescer = new Coalescer(ports, options.gatherMs, () => this.#scheduleFlush());
     this.#sweeper = new Sweeper(ports, options.sweepMs, () => {
@@ -294,6 +305,7 @@ class ClientCore implements Core {
   }
 
   abort(call: OpCall, reason: string): void {
+    this.#leased.fail(call, 'UNKNOWN_OUTCOME', reason);
     if (call.isSettled) return;
     this.#hasAborted = true;
     this.#sweeper.start(0);
@@ -455,6 +467,7 @@ class ClientCore implements Core {
     queryGroups(call, this.#ledger, {
       routes: lanes.routes!,
       order: lanes.order,
+      leased: this.#leased,
       keyGroups: this.keyGroups,
       routingKeys: this.#routingKeys,
       // A proxy session's hello may announce neither feature, but its node runs this release.
@@ -528,6 +541,7 @@ class ClientCore implements Core {
         if (lane !== undefined) this.#wakeLane(lane);
       },
       moved: (redirects, from) => this.#lanes.moved(redirects, from),
+      leased: (group, index) => this.#leased.note(group, index),
       mayRequeue: (call) => this.#lanes.order.mayRequeue(call),
       hasRoom: (group, link, bytes) => {
         if (link.hasRoom(bytes)) return true;
@@ -639,6 +653,7 @@ class ClientCore implements Core {
     this.#leaders = new LeaderTable();
     this.#circuits = new CircuitBreakers(this.#options.breakAfterMs);
     this.#history.leaveCluster();
+    this.#leased.forgetIndexes();
     this.#links = this.#newLinks();
     this.#woken = [];
     this.#blocked = [];
@@ -718,6 +733,7 @@ class ClientCore implements Core {
 
   #maybeFinishClose(): void {
     if (this.#state !== 'closing' || this.#ledger.openOps + this.#sequences > 0) return;
+    if (this.#leased.size + this.leases.openCount > 0) return;
     const canSend = this.#links.ready.length > 0;
     if (!canSend || this.#lanes.all.every((lane) => lane.isClosed)) this.#finishClose();
   }
@@ -726,6 +742,7 @@ class ClientCore implements Core {
     for (const node of this.#links.all) node.takeDue(Infinity);
     if (this.#state === 'closed') return;
     this.#lanes.failAll('CLOSED', 'the client was closed before a response arrived');
+    this.#leased.close();
     this.#state = 'closed';
     const { scheduler } = this.#ports;
     if (this.#closeTimer !== undefined) scheduler.cancel(this.#closeTimer);

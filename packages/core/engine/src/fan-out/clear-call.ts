@@ -138,7 +138,7 @@ class ClearCall extends FanOutCall implements Caller {
   }
 
   #settle(): void {
-    settleClear(this.ledger, this.call, { removed: this.#removed, next: this.#next });
+    settleClear(this.ledger, this.groups, this.call, { removed: this.#removed, next: this.#next });
   }
 }
 

@@ -3,6 +3,7 @@ import { type ClearPage, encodeClearPage } from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';
 import type { OpCall } from '../calls/op-call.js';
 import type { Failure } from '../error.js';
+import type { Groups } from './fan-out-call.js';
 
 /** Approximate number of keys, over all groups, that a clear lists and deletes at a time. */
 const chunkKeys = 4096;
@@ -22,8 +23,16 @@ export function listingLimit(groupCount: number): number {
   return Math.max(groupKeysMin, Math.floor(chunkKeys / groupCount));
 }
 
-export function settleClear(ledger: CallLedger, call: OpCall, page: ClearPage): void {
-  ledger.read(call, { ...response, value: encodeClearPage(page) }, 0);
+/** Only the last page waits for leases. Its listing comes after the deletes of all other pages. */
+export function settleClear(
+  ledger: CallLedger,
+  groups: Groups,
+  call: OpCall,
+  page: ClearPage,
+): void {
+  const result = { ...response, value: encodeClearPage(page) };
+  if (page.next !== undefined) ledger.read(call, result, 0);
+  else groups.leased.settle(call, () => call.caller.onRead(call.index, result, 0));
 }
 
 /** If any deletes were already submitted, the outcome is unknown. */

@@ -5,6 +5,7 @@ import type { CasheError } from '../error.js';
 import type { CallOrder } from '../ordering/call-order.js';
 import type { KnownKeyGroups } from '../routing/known-key-groups.js';
 import type { SlotRoutes } from '../routing/slot-routes.js';
+import type { LeasedCalls } from './leased-calls.js';
 
 /** Access to all groups, for calls that fan out. */
 export interface Groups {
@@ -13,6 +14,7 @@ export interface Groups {
   /** False if some node may run a release without Redis commands, which would reject the batch. */
   runsCommands(): boolean;
   readonly routes: SlotRoutes;
+  readonly leased: Pick<LeasedCalls, 'settle'>;
   /**
    * Submits the op to one group. The caller's callbacks receive the group number as their index.
    */

@@ -147,8 +147,14 @@ export class InvalidationCall extends FanOutCall implements Caller {
     this.groups.afterEarlierWrites((error) => {
       if (error !== undefined) this.#fail(error);
       else if (this.call.mustRepeat && !this.call.isSettled) this.#finish(true);
-      else this.ledger.written(this.call, this.#revision, true);
+      else this.#succeed();
     });
+  }
+
+  #succeed(): void {
+    const { caller, index } = this.call;
+    const notify = (): void => caller.onWritten(index, this.#revision, true, true, undefined);
+    this.groups.leased.settle(this.call, notify);
   }
 
   #fail(failure: CasheError): void {

@@ -146,7 +146,7 @@ class SharedListing implements Caller {
         const { error, place, removed } = removals[settledCount++]!;
         failure ??= error;
         if (failure !== undefined) failClear(this.#ledger, place, failure, true);
-        else settleClear(this.#ledger, place, { removed, next: undefined });
+        else settleClear(this.#ledger, this.#groups, place, { removed, next: undefined });
       }
     };
     for (const { wait, written } of this.#members) {

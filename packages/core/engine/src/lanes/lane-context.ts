@@ -42,6 +42,8 @@ export interface LaneContext {
   wake(group: number): void;
   /** Hands back the calls of one response that must be routed again. */
   moved(redirects: readonly Redirect[], from: number): void;
+  /** Called with a response's `leasedIndex`, before its calls are settled. */
+  leased(group: number, index: number): void;
   /** Whether a skipped write may return to its queue. If not, the call order routes it again. */
   mayRequeue(call: OpCall): boolean;
   /** If the connection is full, the group's sending resumes when it has capacity again. */

@@ -136,6 +136,7 @@ export class ReadLane implements TransmissionOwner {
   }
 
   #onTrusted(transmission: Transmission, batch: ReadBatchCalls, response: ReadResponse): void {
+    if (response.leasedIndex) this.#context.leased(this.#group, response.leasedIndex);
     if (this.#outstanding.has(batch)) this.#onReadResponse(transmission, batch, response);
     this.#wake();
   }

@@ -252,6 +252,7 @@ export class WriteLane implements TransmissionOwner {
   onResponse(transmission: Transmission, response: BatchResponse): void {
     const { batch } = transmission;
     if (response.kind === 'write' && batch instanceof NumberedBatch) {
+      if (response.leasedIndex) this.#context.leased(this.#group, response.leasedIndex);
       this.#onWriteResponse(transmission, batch, response);
     } else if (response.kind === 'session' && batch === undefined) {
       if (transmission === this.#closing) this.#closing = undefined;

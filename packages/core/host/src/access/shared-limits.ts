@@ -30,6 +30,8 @@ export const sharedLimits = {
   patterns: 'subscriptions to patterns, per node',
   blockedCalls: 'blocked commands, per node',
   waitedKeys: 'keys that blocked commands wait for, per shard',
+  leaseHolders: 'clients with a lease, per shard',
+  leaseWaits: 'invalidations that wait for leases, per shard',
 } as const;
 
 export type SharedLimit = keyof typeof sharedLimits;

@@ -34,12 +34,12 @@ import type { StoreView } from '../context/replica-context.js';
 import { keyOf, LoadGate, type UnappliedEntries } from './load-gate.js';
 
 /** The part of `KeyFeed` that near caches read. */
-interface Feed {
+export interface Feed {
   follow(): { readonly epoch: string; readonly offset: number };
   at(offset: number): { kind: string; database: number; key: Bytes } | undefined;
 }
 
-type Reader = { allows(permission: 'read', key: Bytes): boolean } | undefined;
+export type Reader = { allows(permission: 'read', key: Bytes): boolean } | undefined;
 
 type Stored = ReturnType<KeyView['lookup']>;
 
@@ -59,7 +59,7 @@ interface CachePorts {
 }
 
 /** One sync examines this many changes and returns this many bytes. Then another follows. */
-const SYNC_CHANGES_MAX = 16_384;
+export const SYNC_CHANGES_MAX = 16_384;
 const SYNC_BYTES_MAX: number = 256 * 1024;
 const CHANGE_OVERHEAD_BYTES = 16;
 /** Examining this many changes costs about as much as one read. */
@@ -99,11 +99,16 @@ export class CacheReads {
     return expireAtMs > 0 && expireAtMs - view.nowMs <= (periodMs ?? query.staleWithinMs);
   }
 
-  /** A transaction across shards is acknowledged before they apply it, so a sync waits for it. */
   isHeld(op: DecodedOp): boolean {
+    const mayBeHeld = this.#shard.store.spans.heldKeys !== undefined && isNearSync(op);
+    return mayBeHeld && this.isSyncHeld(queryOf(op)?.sync);
+  }
+
+  /** A transaction across shards is acknowledged before they apply it, so a sync waits for it. */
+  isSyncHeld(sync: NearSync | undefined): boolean {
     const { heldKeys } = this.#shard.store.spans;
-    if (heldKeys === undefined || !isNearSync(op)) return false;
-    const prefixes = queryOf(op)?.sync?.prefixes.map(binaryOfText) ?? [];
+    if (heldKeys === undefined) return false;
+    const prefixes = sync?.prefixes.map(binaryOfText) ?? [];
     for (const key of heldKeys) if (hasPrefix(key, prefixes)) return true;
     return false;
   }
@@ -115,7 +120,7 @@ export class CacheReads {
     if (query === undefined) return malformed;
     if (query.sync !== undefined) {
       const synced = extensible(missedRead);
-      synced.near = encodeNearState(this.#changesFor(query.sync, origin));
+      synced.near = encodeNearState(this.changesFor(query.sync, origin));
       return synced;
     }
     if (!query.confirm) return this.#completeGet(op, query, result, origin);
@@ -145,7 +150,7 @@ export class CacheReads {
     const tags = withoutHiddenTag(storedTags).map((tag) =>
       reader?.allows('read', binaryOfText(tag)) === false ? HIDDEN_TAG : tag,
     );
-    result.near = encodeNearState({ ...this.#head(origin), tags });
+    result.near = encodeNearState({ ...this.head(origin), tags });
     return result;
   }
 
@@ -176,7 +181,7 @@ export class CacheReads {
    * ends with the leadership and when the shard gives up slots, because changes may then be
    * missing.
    */
-  #head({ principal }: Origin): NearState {
+  head({ principal }: Origin): NearState {
     const { group, store } = this.#shard;
     const { epoch: feed, offset } = this.#ports.feed.follow();
     const policy = store.accessRevision();
@@ -188,11 +193,11 @@ export class CacheReads {
    * Lists only the keys that the client may read. All tags that it may not read appear as
    * HIDDEN_TAG, as they do on entries, so that it drops those entries without learning the names.
    */
-  #changesFor(sync: NearSync, origin: Origin): NearState {
-    const head = this.#head(origin);
+  changesFor(sync: NearSync, origin: Origin): NearState {
+    const head = this.head(origin);
     const reader = this.#shard.access.authorizer(origin);
     if (sync.usedKeys.length > 0) this.#markUsed(sync.usedKeys, reader);
-    if (sync.epoch !== head.epoch || sync.offset > head.offset) return { ...head, hasGap: true };
+    if (isForeign(sync, head)) return { ...head, hasGap: true };
     if (sync.offset === head.offset) return head;
     const prefixes = sync.prefixes.map(binaryOfText);
     const end = Math.min(head.offset, sync.offset + SYNC_CHANGES_MAX);
@@ -264,7 +269,12 @@ function periodOf(stored: Stored, tags: readonly string[], query: CacheRead): nu
   return periodMs && periodMs >= ttlMs() ? undefined : periodMs;
 }
 
-function hasPrefix(key: Bytes, prefixes: readonly Bytes[]): boolean {
+/** Whether the sync's position is not one of this feed. */
+export function isForeign(sync: NearSync, head: NearState): boolean {
+  return sync.epoch !== head.epoch || sync.offset > head.offset;
+}
+
+export function hasPrefix(key: Bytes, prefixes: readonly Bytes[]): boolean {
   for (const prefix of prefixes) if (key.startsWith(prefix)) return true;
   return false;
 }

@@ -56,6 +56,8 @@ interface Reader {
 }
 
 export class KeyFeed {
+  /** The offset after the latest invalidated tag. */
+  tagEnd = 0;
   readonly #owner: FeedOwner;
   readonly #keyChanges: KeyChanges;
   readonly #readers = new Map<string, Reader>();
@@ -77,7 +79,9 @@ export class KeyFeed {
     this.#owner = owner;
     this.#keyChanges = keyChanges;
     keyChanges.listenToTags((key) => {
-      if (this.#nearReadAtMs !== undefined) this.#add({ kind: 'tag', database: 0, key, writer: 0 });
+      if (this.#nearReadAtMs === undefined) return;
+      this.#add({ kind: 'tag', database: 0, key, writer: 0 });
+      this.tagEnd = this.#end;
     });
   }
 

@@ -26,6 +26,7 @@ type StoreQuery =
   | 'appliedIndex'
   | 'changingKeys'
   | 'groups'
+  | 'hasLeaseMark'
   | 'hints'
   | 'isWithinLimits'
   | 'keyView'

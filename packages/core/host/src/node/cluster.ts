@@ -369,6 +369,7 @@ export class Cluster {
       misses: replica.lookups.misses,
       crossSlots: replica.lookups.crossSlots,
       rejectedLoads: replica.caching.loads.rejectedCount,
+      leaseHolders: replica.caching.leases.holderCount,
       watchedBytes: replica.changes.bytes,
       slots: replica.store.slots.count,
     }));

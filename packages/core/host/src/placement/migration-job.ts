@@ -15,6 +15,7 @@ export type MovingReplica = Pick<
   | 'clusterClock'
   | 'executor'
   | 'memory'
+  | 'caching'
 >;
 
 export interface Job {

@@ -350,6 +350,8 @@ export class SlotMigration {
     move: Step,
     done?: (index: number) => void,
   ): boolean {
+    const endHandOff = step === 'give' ? replica.caching.leases.beginHandOff() : undefined;
+    if (step === 'give' && endHandOff === undefined) return false;
     const { attempt, end, first, group, reshard } = move;
     const walk = this.#walk;
     // When the target starts serving the slots, its revision jumps above both groups' revisions. So
@@ -363,6 +365,7 @@ export class SlotMigration {
     const control: ControlOp = { kind: 'moveSlots', step, ...slots, libraries, reshard };
     this.#isWaiting = replica.proposeControl(control, Infinity, ({ code, index, message }) => {
       this.#isWaiting = false;
+      endHandOff?.();
       if (code === Code.OK) done?.(index);
       else {
         if (walk !== undefined) walk.hasFailed = true;
@@ -374,6 +377,7 @@ export class SlotMigration {
         });
       }
     });
+    if (!this.#isWaiting) endHandOff?.();
     return false;
   }
 

@@ -17,6 +17,7 @@ import type { RecencyHints } from '@cashe/store';
 import type { AccessGuard } from '../access/access-guard.js';
 import { Quotas } from '../access/quotas.js';
 import type { CacheReads } from '../caching/cache-reads.js';
+import type { ClientLeases } from '../caching/client-leases.js';
 import { Deadlines } from '../context/deadlines.js';
 import { LoadShedder, lateFromMs, OVERLOADED } from '../context/load-shedder.js';
 import type { StoreView } from '../context/replica-context.js';
@@ -48,6 +49,7 @@ export interface ReadView {
   /** Collects the keys that reads find, as LRU recency hints. */
   readonly hints: RecencyHints | undefined;
   readonly caching: CacheReads;
+  readonly leases: Pick<ClientLeases, 'leasedIndex'>;
   readonly config: HostConfig;
   readonly nowMs: number;
   readonly leads: boolean;

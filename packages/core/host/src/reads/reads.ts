@@ -95,6 +95,8 @@ export class BatchRead implements PendingRead {
     }
     if (queries?.metUnloggedExpiry) return 'unloggedExpiry';
     if (this.unconfirmed !== undefined) response.unconfirmed = this.unconfirmed;
+    const leasedIndex = this.#scans > 0 ? view.leases.leasedIndex : undefined;
+    if (leasedIndex !== undefined) response.leasedIndex = leasedIndex;
     read.done(response);
     return 'served';
   }

@@ -61,7 +61,7 @@ interface ReadsOwner
     'isDue' | 'nextExpiryMs' | 'order' | 'prefetch' | 'read'
   > {
   readonly access: AccessGuard;
-  readonly caching: Pick<ReplicaCaching, 'reads'>;
+  readonly caching: Pick<ReplicaCaching, 'leases' | 'reads'>;
   readonly executor: QueryExecutor;
   readonly lookups: LookupCounts;
   readonly reporter: Pick<ReplicaReporter, 'traced'>;
@@ -345,6 +345,7 @@ export class ReplicaReads {
       store,
       access,
       caching: caching.reads,
+      leases: caching.leases,
       executor,
       config: this.#context.config,
       wallOffset: this.wallOffset,

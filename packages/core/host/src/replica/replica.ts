@@ -299,7 +299,7 @@ export class Replica implements ReplicaView {
   idleTicks(): number {
     const ticks = this.raft.idleTicks?.() ?? 0;
     if (ticks === 0 || this.hasRequests) return 0;
-    if (this.snapshots.isBusy || this.executor.holdsLog) return 0;
+    if (this.snapshots.isBusy || this.executor.holdsLog || this.caching.leases.hasWaits) return 0;
     if (!this.leads) return this.#store.hints.size > RECENCY_HINTS_MAX ? 0 : ticks;
     const { clock, config } = this.#context;
     const untilMs = this.clusterClock.stamp(clock.nowMs() + ticks * config.tickMs);
@@ -390,6 +390,7 @@ export class Replica implements ReplicaView {
     this.cuts.abandon();
     this.reads.abandon();
     this.executor.abandonWaits();
+    this.caching.leases.abandon();
   }
 
   // ---- state machine ----

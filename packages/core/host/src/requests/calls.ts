@@ -62,6 +62,8 @@ export interface GroupView {
   readonly crossSlots: number;
   /** The loaded values that were not stored, because their tokens were void. */
   readonly rejectedLoads?: number;
+  /** The clients that hold a lease from this replica. */
+  readonly leaseHolders?: number;
   /** Size of the change history kept for watches. */
   readonly watchedBytes: number;
   /** The number of slots that the group owns, as applied by this replica. */

@@ -34,6 +34,10 @@ export function submitRead(
     return true;
   }
   const done = unlessTokenRemoved(replica, batch, origin, respond);
+  if (batch.isLease) {
+    if (!asFollower) replica.caching.leases.receive(batch, origin, done);
+    return !asFollower;
+  }
   const decoded = batch.ownOps
     ? ({ kind: 'own', ops: batch.ownOps, rejections: [] } as const)
     : decodeInGroup('read', replica, batch, context);

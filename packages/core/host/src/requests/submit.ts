@@ -90,7 +90,11 @@ export function submitWrite(
     isMixed,
     crc,
     deadlineMs,
-    done: replica.reporter.observed(ops, done),
+    done: replica.reporter.observed(ops, (response) => {
+      // A retry's cached result says nothing about leases, so each response gets the present state.
+      const { leasedIndex } = replica.caching.leases;
+      done(leasedIndex === undefined ? response : { leasedIndex, ...response });
+    }),
     released,
   };
   const deniedCount = replica.access.countDenied(origin, ops);

@@ -27,6 +27,8 @@ export interface HostObserver {
   span(ms: number, count: number, committed: number): void;
   /** A span has kept this node, a shard's leader, from proposing other writes for another `ms`. */
   shardHeld(group: number, ms: number): void;
+  /** An invalidation or a clear has waited here for the holders of leases. */
+  leaseWaited?(group: number, ms: number): void;
   /** A snapshot was taken and is durable, was sent to a follower, or was installed here. */
   snapshot(kind: SnapshotKind, ms: number, ok: boolean): void;
 }

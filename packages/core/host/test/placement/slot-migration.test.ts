@@ -110,6 +110,7 @@ class World {
       store,
       proposeControl,
       clusterClock,
+      caching: { leases: { beginHandOff: () => () => undefined } },
       executor: { manyKeysAtMs: -Infinity, restMs: () => 0 },
     };
     return replica as unknown as Moving;

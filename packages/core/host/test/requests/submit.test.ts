@@ -52,6 +52,7 @@ function setup(): { replica: Replica; queued: string[] } {
     }),
     access: new AccessGuard(() => openPolicy, { tlsOn: false, audit: noAudit }),
     reporter: { observed: (_ops, done) => done },
+    caching: { leases: {} },
     write: () => queued.push('write') > 0,
     read: () => queued.push('read') > 0,
   };

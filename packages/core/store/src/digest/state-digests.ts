@@ -41,6 +41,7 @@ export class StateDigests {
       scalars.integer(engine.restart.walked);
       scalars.integer(engine.restart.boundary);
     }
+    if (engine.hasLeaseMark) scalars.integer(1);
     scalars.finish();
     const sum = new DigestSum();
     sum.add(scalars);

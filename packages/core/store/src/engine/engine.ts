@@ -80,6 +80,8 @@ export class Engine {
   matchesWildcards = false;
   /** Whether the entry being applied has `FeatureFormat.loadMarks`. */
   marksLoads = false;
+  /** See `StateMachine.hasLeaseMark`. */
+  hasLeaseMark = false;
   revision = 0;
   evictions = 0;
   expiries = 0;

@@ -44,6 +44,8 @@ export interface SnapshotHeader {
   readonly summedRevision: number;
   /** 1 if `Capacity.hasTtlShare`. */
   readonly ttlShare: number;
+  /** 1 if `StateMachine.hasLeaseMark`. */
+  readonly leaseMark: number;
   readonly settings: Settings;
   readonly flushes: PendingFlushes | undefined;
 }
@@ -75,6 +77,7 @@ const scalars: readonly Scalar[] = [
   'groupCount',
   'summedRevision',
   'ttlShare',
+  'leaseMark',
 ];
 const SETTINGS_FIELD = 30;
 /**

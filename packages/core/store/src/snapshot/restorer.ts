@@ -216,6 +216,7 @@ class SnapshotRestorer implements Restorer {
     engine.expiries = header.expiries;
     engine.edits.firstRevision = header.summedRevision;
     engine.capacity.hasTtlShare = header.ttlShare === 1;
+    engine.hasLeaseMark = header.leaseMark === 1;
     engine.list.moves = header.moves;
     engine.restart.atMs = header.restartAtMs;
     engine.restart.walked = header.restartWalked;

@@ -240,6 +240,7 @@ function headerOf(source: ScanSource): SnapshotHeader {
     expiries: engine.expiries,
     summedRevision: engine.edits.firstRevision,
     ttlShare: engine.capacity.hasTtlShare ? 1 : 0,
+    leaseMark: engine.hasLeaseMark ? 1 : 0,
     moves: engine.list.moves,
     sessionMoves: sessions.list.moves,
     restartAtMs: engine.restart.atMs,

@@ -87,6 +87,8 @@ function controlCase(control: ControlOp): GeneratedHeader['command'] {
       return asCase(control);
     case 'setBudget':
       return asCase(control);
+    case 'markLeases':
+      return asCase(control);
     case 'endSplit':
       return asCase(control);
     case 'cancelSplit':

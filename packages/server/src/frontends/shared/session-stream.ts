@@ -139,8 +139,28 @@ export class SessionStream {
     } else if (request.kind === 'terms') {
       const reports = this.#options.calls.terms(request.groups);
       this.#emit({ kind: 'terms', transmission: request.transmission, reports });
+    } else if (request.kind === 'read' && request.isLease) {
+      this.#onLease(request);
     } else if (request.kind !== 'read' || !this.#takesAsWait(request)) {
       this.#onBatch(request);
+    }
+  }
+
+  /** The leader holds these requests and limits them, so they are outside the stream's window. */
+  #onLease(batch: ReadBatch): void {
+    const { calls, load, origin } = this.#options;
+    const bytes = batch.ops.length + leaseOverheadBytes;
+    if (this.#ending !== undefined) {
+      this.#emit(rejectedRequest(batch, Code.UNAVAILABLE, this.#ending.message));
+    } else if (!load.take(origin, bytes)) {
+      this.#emit(rejectedRequest(batch, Code.BUSY, load.rejection));
+    } else {
+      // A view would keep the whole received chunk in memory while the request is held.
+      const held = this.#withinDeadline({ ...batch, ops: new Uint8Array(batch.ops) });
+      calls.read(held, origin, (response) => {
+        load.give(origin, bytes);
+        this.#emit(response);
+      });
     }
   }
 
@@ -276,6 +296,7 @@ export class SessionStream {
       survivorUid: hello.survivorUid,
       principal: this.#options.origin.principal,
       servesTerms: true,
+      servesLeases: true,
       ...(hello.acceptsMixedBatches && { acceptsMixedBatches: true }),
       ...(this.#waits && { servesWaits: true }),
       ...(hello.keyGroups?.hash === 'redis' && { usesRedisHash: true }),
@@ -478,6 +499,7 @@ const retireMsMax = 250;
 const retireDelayMsMax = 25_000;
 const slowForMs = 2_000;
 const versionsShownMax = 8;
+const leaseOverheadBytes = 1_024;
 
 /** The bytes that a batch counts against the flow-control window. */
 function bytesOf(batch: SessionCall): number {

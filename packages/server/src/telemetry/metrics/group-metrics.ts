@@ -31,6 +31,11 @@ const gauges: readonly GroupSeries[] = [
   { name: 'cashe_slots', help: 'Slots that the shard serves', read: ({ slots }) => slots },
   { name: 'cashe_sessions', help: 'Open client sessions', read: ({ stats }) => stats.sessions },
   {
+    name: 'cashe_lease_holders',
+    help: 'Clients that hold a lease from this node',
+    read: ({ leaseHolders = 0 }) => leaseHolders,
+  },
+  {
     name: 'cashe_session_bytes',
     help: 'Bytes of responses cached in the session deduplication table',
     read: ({ stats }) => stats.sessionBytes,

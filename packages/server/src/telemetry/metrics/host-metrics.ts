@@ -25,6 +25,7 @@ export class HostMetrics implements HostObserver {
   readonly #spans: Histogram;
   readonly #transactions: Counter;
   readonly #held: Counter;
+  readonly #leaseWaits: Histogram;
   readonly #states = new Map<number, SoftState>();
 
   constructor(instruments: Instruments, calls: CallMetrics) {
@@ -95,6 +96,11 @@ export class HostMetrics implements HostObserver {
       'Time for which transactions across shards held a shard that this node led',
       ['group'],
     );
+    this.#leaseWaits = instruments.histogram(
+      'cashe_lease_wait_duration_seconds',
+      'Time that an invalidation or a clear waited on this node for the holders of leases',
+      { names: ['group'], buckets: [0.001, 0.005, 0.025, 0.1, 0.25, 0.5, 1] },
+    );
     this.#pauses = instruments.histogram(
       'cashe_pause_duration_seconds',
       'Announced pauses of this node, in which it served nothing else',
@@ -152,6 +158,10 @@ export class HostMetrics implements HostObserver {
 
   shardHeld(group: number, ms: number): void {
     this.#held.inc({ group: String(group) }, ms / 1000);
+  }
+
+  leaseWaited(group: number, ms: number): void {
+    this.#leaseWaits.observe({ group: String(group) }, ms / 1000);
   }
 
   snapshot(kind: SnapshotKind, ms: number, ok: boolean): void {

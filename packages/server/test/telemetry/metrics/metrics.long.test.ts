@@ -143,6 +143,37 @@ describe('the metrics of a cluster', () => {
     );
     expect(series.get(rejected)).toBe(1);
   });
+
+  it('show the holders of leases, whom invalidations over REST and gRPC wait for', async () => {
+    let version = 0;
+    const row = cashe.cached('row', () => version, { near: { lease: true }, version: 1 });
+    const { key } = await row.explain();
+    const node = cluster.nodes[1]!;
+    const url = `http://${node.restAddress}/v1`;
+    const client = new KVClient(node.clientAddress, credentials.createInsecure());
+    const ways = [
+      () => fetch(`${url}/tags/${encodeURIComponent(row.tagOf())}/invalidate`, { method: 'POST' }),
+      () => fetch(`${url}/keys?prefix=row:`, { method: 'DELETE' }),
+      () => new Promise((done) => client.invalidateTag({ tag: row.tagOf() }, done)),
+    ];
+    try {
+      for (const invalidate of ways) {
+        await waitUntil('a lease', caseMs / 2, async () => {
+          await row();
+          return (await scrape(await leader())).get('cashe_lease_holders{group="0"}') || undefined;
+        });
+        await row();
+        // Only a waiting invalidation makes the leader report this change at once.
+        await new Promise((done) => client.delete({ key }, done));
+        version += 1;
+        await invalidate();
+        expect(await row()).toBe(version);
+      }
+    } finally {
+      client.close();
+    }
+    await leaderSeries((all) => all.get('cashe_lease_wait_duration_seconds_count{group="0"}')! > 0);
+  });
 });
 
 it('counts spans, their transactions and the time for which they hold each shard', async () => {

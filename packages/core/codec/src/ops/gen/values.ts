@@ -295,6 +295,7 @@ export function decodeNearState(bytes: Uint8Array): NearState {
   const changes$: NearChange[] = [];
   let hasGap$: boolean = false;
   let hasMore$: boolean = false;
+  let hasLease$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -318,11 +319,14 @@ export function decodeNearState(bytes: Uint8Array): NearState {
       case 56:
         hasMore$ = reader.bool();
         break;
+      case 64:
+        hasLease$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
   }
-  return {
+  const message: NearState = {
     group: group$,
     epoch: epoch$,
     offset: offset$,
@@ -331,11 +335,51 @@ export function decodeNearState(bytes: Uint8Array): NearState {
     hasGap: hasGap$,
     hasMore: hasMore$,
   };
+  if (hasLease$) message.hasLease = hasLease$;
+  return message;
 }
 
 export function encodeNearState(message: NearStateInput): Uint8Array {
-  const writer = createWriter(168 + message.epoch.length);
+  const writer = createWriter(192 + message.epoch.length);
   writeNearState(writer, message);
+  return writer.finish();
+}
+
+export function decodeLeaseRequest(bytes: Uint8Array): LeaseRequest {
+  const reader = createReader(bytes);
+  let holder$: string = '';
+  let sequence$: number = 0;
+  let sync$: NearSync | undefined;
+  let wait$: LeaseWait | undefined;
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    switch (tag) {
+      case 10:
+        holder$ = reader.string();
+        break;
+      case 16:
+        sequence$ = reader.uint();
+        break;
+      case 26:
+        sync$ = readNearSync(reader);
+        break;
+      case 34:
+        wait$ = readLeaseWait(reader);
+        break;
+      default:
+        reader.skip(tag);
+    }
+  }
+  return {
+    holder: holder$,
+    sequence: sequence$,
+    sync: sync$,
+    wait: wait$,
+  };
+}
+
+export function encodeLeaseRequest(message: LeaseRequestInput): Uint8Array {
+  const writer = createWriter(96 + message.holder.length);
+  writeLeaseRequest(writer, message);
   return writer.finish();
 }
 
@@ -887,6 +931,7 @@ interface NearState {
   readonly changes: NearChange[];
   readonly hasGap: boolean;
   readonly hasMore: boolean;
+  hasLease?: boolean;
 }
 
 interface NearChange {
@@ -903,6 +948,7 @@ interface NearStateInput {
   readonly changes: readonly NearChangeInput[];
   readonly hasGap: boolean;
   readonly hasMore: boolean;
+  readonly hasLease?: boolean | undefined;
 }
 
 function writeNearState(writer: WireWriter, message: NearStateInput): void {
@@ -920,6 +966,74 @@ function writeNearState(writer: WireWriter, message: NearStateInput): void {
   }
   writer.bool(6, message.hasGap);
   writer.bool(7, message.hasMore);
+  if (message.hasLease !== undefined) {
+    writer.bool(8, message.hasLease);
+  }
+}
+
+function readLeaseWait(reader: WireReader): LeaseWait {
+  const outer = reader.enter();
+  let index$: number = 0;
+  const tags$: string[] = [];
+  let prefix$: string = '';
+  for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
+    switch (tag) {
+      case 8:
+        index$ = reader.uint();
+        break;
+      case 18:
+        tags$.push(reader.string());
+        break;
+      case 26:
+        prefix$ = reader.string();
+        break;
+      default:
+        reader.skip(tag);
+    }
+  }
+  reader.leave(outer);
+  return {
+    index: index$,
+    tags: tags$,
+    prefix: prefix$,
+  };
+}
+
+interface LeaseRequest {
+  readonly holder: string;
+  readonly sequence: number;
+  readonly sync: NearSync | undefined;
+  readonly wait: LeaseWait | undefined;
+}
+
+interface LeaseWait {
+  readonly index: number;
+  readonly tags: string[];
+  readonly prefix: string;
+}
+
+interface LeaseRequestInput {
+  readonly holder: string;
+  readonly sequence: number;
+  readonly sync?: NearSyncInput | undefined;
+  readonly wait?: LeaseWaitInput | undefined;
+}
+
+function writeLeaseRequest(writer: WireWriter, message: LeaseRequestInput): void {
+  writer.string(1, message.holder);
+  writer.uint(2, message.sequence);
+  if (message.sync !== undefined) {
+    const syncFields = message.sync;
+    writer.begin(3, 8 + syncFields.epoch.length);
+    writeNearSync(writer, syncFields);
+    writer.end();
+  }
+  if (message.wait !== undefined) {
+    const waitFields = message.wait;
+    writer.begin(4, 6 + waitFields.prefix.length);
+    writeLeaseWait(writer, waitFields);
+    writer.end();
+  }
 }
 
 function readScannedKey(reader: WireReader): ScannedKey {
@@ -1340,6 +1454,20 @@ function writeNearChange(writer: WireWriter, message: NearChangeInput): void {
   writer.string(1, message.name);
   writer.bool(2, message.isTag);
   writer.uint(3, message.offset);
+}
+
+interface LeaseWaitInput {
+  readonly index: number;
+  readonly tags: readonly string[];
+  readonly prefix: string;
+}
+
+function writeLeaseWait(writer: WireWriter, message: LeaseWaitInput): void {
+  writer.uint(1, message.index);
+  for (const item of message.tags) {
+    writer.stringAlways(2, item);
+  }
+  writer.string(3, message.prefix);
 }
 
 interface ScannedKeyInput {

@@ -166,6 +166,7 @@ export function readReadBatch(reader: WireReader): ReadBatch {
   let traceparent$: string = '';
   let shedOps$: number | undefined;
   let clientConfirms$: boolean | undefined;
+  let isLease$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -192,6 +193,9 @@ export function readReadBatch(reader: WireReader): ReadBatch {
       case 80:
         clientConfirms$ = reader.bool();
         break;
+      case 88:
+        isLease$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -208,6 +212,7 @@ export function readReadBatch(reader: WireReader): ReadBatch {
   if (traceparent$) message.traceparent = checkedTraceparent(traceparent$);
   if (shedOps$) message.shedOps = shedOps$;
   if (clientConfirms$) message.clientConfirms = clientConfirms$;
+  if (isLease$) message.isLease = isLease$;
   return message;
 }
 
@@ -225,6 +230,9 @@ export function writeReadBatch(writer: WireWriter, message: ReadBatchInput): voi
   }
   if (message.clientConfirms !== undefined) {
     writer.bool(10, message.clientConfirms);
+  }
+  if (message.isLease !== undefined) {
+    writer.bool(11, message.isLease);
   }
 }
 
@@ -317,6 +325,7 @@ export function readServerHello(reader: WireReader): ServerHello {
   let survivorUid$: string | undefined;
   let principal$: string | undefined;
   let servesTerms$: boolean | undefined;
+  let servesLeases$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -370,6 +379,9 @@ export function readServerHello(reader: WireReader): ServerHello {
       case 216:
         servesTerms$ = reader.bool();
         break;
+      case 224:
+        servesLeases$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -395,6 +407,7 @@ export function readServerHello(reader: WireReader): ServerHello {
   if (acceptsMixedBatches$) message.acceptsMixedBatches = acceptsMixedBatches$;
   if (survivorUid$) message.survivorUid = survivorUid$;
   if (servesTerms$) message.servesTerms = servesTerms$;
+  if (servesLeases$) message.servesLeases = servesLeases$;
   return message;
 }
 
@@ -433,6 +446,9 @@ export function writeServerHello(writer: WireWriter, message: ServerHelloInput):
   if (message.servesTerms !== undefined) {
     writer.bool(27, message.servesTerms);
   }
+  if (message.servesLeases !== undefined) {
+    writer.bool(28, message.servesLeases);
+  }
 }
 
 export function readWriteResponse(reader: WireReader): WriteResponse {
@@ -444,6 +460,7 @@ export function readWriteResponse(reader: WireReader): WriteResponse {
   let firstRevision$: number = 0;
   const exceptions$: ReturnType<typeof exceptionOf>[] = [];
   let keepsResults$: boolean | undefined;
+  let leasedIndex$: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -468,6 +485,9 @@ export function readWriteResponse(reader: WireReader): WriteResponse {
       case 56:
         keepsResults$ = reader.bool();
         break;
+      case 64:
+        leasedIndex$ = reader.uint();
+        break;
       default:
         reader.skip(tag);
     }
@@ -483,6 +503,7 @@ export function readWriteResponse(reader: WireReader): WriteResponse {
     exceptions: exceptions$,
   };
   if (keepsResults$) message.keepsResults = keepsResults$;
+  if (leasedIndex$) message.leasedIndex = leasedIndex$;
   return message;
 }
 
@@ -501,6 +522,9 @@ export function writeWriteResponse(writer: WireWriter, message: WriteResponseInp
   if (message.keepsResults !== undefined) {
     writer.bool(7, message.keepsResults);
   }
+  if (message.leasedIndex !== undefined) {
+    writer.uint(8, message.leasedIndex);
+  }
 }
 
 export function readReadResponse(reader: WireReader): ReadResponse {
@@ -512,6 +536,7 @@ export function readReadResponse(reader: WireReader): ReadResponse {
   let ageMs$: number = 0;
   const results$: ReadResult[] = [];
   let unconfirmed$: TermReport | undefined;
+  let leasedIndex$: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -536,6 +561,9 @@ export function readReadResponse(reader: WireReader): ReadResponse {
       case 58:
         unconfirmed$ = readTermReport(reader);
         break;
+      case 64:
+        leasedIndex$ = reader.uint();
+        break;
       default:
         reader.skip(tag);
     }
@@ -551,6 +579,7 @@ export function readReadResponse(reader: WireReader): ReadResponse {
     results: results$,
   };
   if (unconfirmed$ !== undefined) message.unconfirmed = unconfirmed$;
+  if (leasedIndex$) message.leasedIndex = leasedIndex$;
   return message;
 }
 
@@ -571,6 +600,9 @@ export function writeReadResponse(writer: WireWriter, message: ReadResponseInput
     writer.begin(7, 10);
     writeTermReport(writer, unconfirmedFields);
     writer.end();
+  }
+  if (message.leasedIndex !== undefined) {
+    writer.uint(8, message.leasedIndex);
   }
 }
 
@@ -809,6 +841,7 @@ interface ReadBatch {
   traceparent?: ReturnType<typeof checkedTraceparent>;
   shedOps?: number;
   clientConfirms?: boolean;
+  isLease?: boolean;
 }
 
 interface ReadBatchInput {
@@ -820,6 +853,7 @@ interface ReadBatchInput {
   readonly traceparent?: ReturnType<typeof checkedTraceparent> | undefined;
   readonly shedOps?: number | undefined;
   readonly clientConfirms?: boolean | undefined;
+  readonly isLease?: boolean | undefined;
 }
 
 interface OpenSession {
@@ -910,6 +944,7 @@ interface ServerHello {
   survivorUid?: string;
   readonly principal: string | undefined;
   servesTerms?: boolean;
+  servesLeases?: boolean;
 }
 
 interface Limits {
@@ -981,6 +1016,7 @@ interface ServerHelloInput {
   readonly survivorUid?: string | undefined;
   readonly principal?: string | undefined;
   readonly servesTerms?: boolean | undefined;
+  readonly servesLeases?: boolean | undefined;
 }
 
 function writeLimits(writer: WireWriter, message: LimitsInput): void {
@@ -1059,6 +1095,7 @@ interface WriteResponse {
   readonly firstRevision: number;
   readonly exceptions: ReturnType<typeof exceptionOf>[];
   keepsResults?: boolean;
+  leasedIndex?: number;
 }
 
 interface WriteResponseInput {
@@ -1069,6 +1106,7 @@ interface WriteResponseInput {
   readonly firstRevision: number;
   readonly exceptions: readonly Parameters<typeof exceptionFields>[0][];
   readonly keepsResults?: boolean | undefined;
+  readonly leasedIndex?: number | undefined;
 }
 
 function readReadResult(reader: WireReader): ReadResult {
@@ -1192,6 +1230,7 @@ interface ReadResponse {
   readonly ageMs: number;
   readonly results: ReadResult[];
   unconfirmed?: TermReport;
+  leasedIndex?: number;
 }
 
 interface ReadResult {
@@ -1225,6 +1264,7 @@ interface ReadResponseInput {
   readonly ageMs: number;
   readonly results: readonly ReadResultInput[];
   readonly unconfirmed?: TermReportInput | undefined;
+  readonly leasedIndex?: number | undefined;
 }
 
 function writeReadResult(writer: WireWriter, message: ReadResultInput): void {

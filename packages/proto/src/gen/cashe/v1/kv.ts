@@ -1634,6 +1634,8 @@ export interface NearState {
   hasGap: boolean;
   /** sync: further changes follow. */
   hasMore: boolean;
+  /** The sync of a LeaseRequest: the client has a lease once it has applied the changes. */
+  hasLease?: boolean | undefined;
 }
 
 /** NearChange names a key whose value or TTL has changed, or a tag that was invalidated. */
@@ -1641,6 +1643,40 @@ export interface NearChange {
   name: string;
   isTag: boolean;
   offset: number;
+}
+
+/**
+ * LeaseRequest asks a group's leader for a client lease, returns one, or waits for their holders.
+ * Until 500 ms after it has sent a sync that got a lease, a client may serve the values that the
+ * sync has not reported as changed, unless they have a tag that it may not read.
+ */
+export interface LeaseRequest {
+  /** Identifies the client among those of its principal, in at most 128 characters. */
+  holder: string;
+  /** Rises with each request of the holder. The leader rejects one that a later one has overtaken. */
+  sequence: number;
+  /**
+   * Acknowledges the changes before its position, and asks for a lease. The leader may hold it for
+   * a while. Its result has `near`. Without `sync` and `wait`, the request returns the lease.
+   */
+  sync:
+    | NearSync
+    | undefined;
+  /** If set, the other fields are ignored. */
+  wait: LeaseWait | undefined;
+}
+
+/**
+ * LeaseWait succeeds once no lease lets a client serve what an invalidation or a clear has removed.
+ * That is also so 550 ms after their commit, which a client must wait for if this request fails.
+ */
+export interface LeaseWait {
+  /** The leased_index of the last response to the invalidation or the clear. */
+  index: number;
+  /** Up to 1,024 invalidated tags. */
+  tags: string[];
+  /** Without tags: the prefix of the removed keys. */
+  prefix: string;
 }
 
 /** SessionRequest is one message from client to node. */
@@ -1781,7 +1817,11 @@ export interface ServerHello {
     | string
     | undefined;
   /** Whether the node responds to TermsRequest. */
-  servesTerms?: boolean | undefined;
+  servesTerms?:
+    | boolean
+    | undefined;
+  /** Whether the node takes a read batch with is_lease. */
+  servesLeases?: boolean | undefined;
 }
 
 /**
@@ -1865,7 +1905,14 @@ export interface ReadBatch {
    * The client asks followers for their terms itself, so a leader may skip its heartbeat round.
    * See ReadAnswer.unconfirmed.
    */
-  clientConfirms?: boolean | undefined;
+  clientConfirms?:
+    | boolean
+    | undefined;
+  /**
+   * `ops` is a LeaseRequest, and the batch does not count against the stream's window. Only if the
+   * node's hello has serves_leases.
+   */
+  isLease?: boolean | undefined;
 }
 
 /**
@@ -1949,7 +1996,14 @@ export interface WriteAnswer {
    * Whether the shard has room to keep the session's results until its next write. Otherwise an idle
    * client should close a session whose results are large. Never set for small results.
    */
-  keepsResults?: boolean | undefined;
+  keepsResults?:
+    | boolean
+    | undefined;
+  /**
+   * Set while clients may hold leases on the group. An invalidation or a clear is then complete only
+   * after a LeaseWait with this log index.
+   */
+  leasedIndex?: number | undefined;
 }
 
 /** OpException is the result of one op that failed or returns data. */
@@ -2007,7 +2061,11 @@ export interface ReadAnswer {
    * discard them all, unless a majority of each non-empty list of voters has reported this term
    * for a TermsRequest that was sent after the calls began. This leader counts as having reported.
    */
-  unconfirmed: TermReport | undefined;
+  unconfirmed:
+    | TermReport
+    | undefined;
+  /** As WriteAnswer.leased_index, for a batch with a scan, a count or a clear. */
+  leasedIndex?: number | undefined;
 }
 
 /** ReadResult is the result of one read op. */
@@ -11263,7 +11321,7 @@ export const NearSync: MessageFns<NearSync> = {
 };
 
 function createBaseNearState(): NearState {
-  return { group: 0, epoch: "", offset: 0, tags: [], changes: [], hasGap: false, hasMore: false };
+  return { group: 0, epoch: "", offset: 0, tags: [], changes: [], hasGap: false, hasMore: false, hasLease: undefined };
 }
 
 export const NearState: MessageFns<NearState> = {
@@ -11288,6 +11346,9 @@ export const NearState: MessageFns<NearState> = {
     }
     if (message.hasMore !== false) {
       writer.uint32(56).bool(message.hasMore);
+    }
+    if (message.hasLease !== undefined) {
+      writer.uint32(64).bool(message.hasLease);
     }
     return writer;
   },
@@ -11361,6 +11422,14 @@ export const NearState: MessageFns<NearState> = {
             message.hasMore = reader.bool();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.hasLease = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -11390,6 +11459,11 @@ export const NearState: MessageFns<NearState> = {
         : isSet(object.has_more)
         ? globalThis.Boolean(object.has_more)
         : false,
+      hasLease: isSet(object.hasLease)
+        ? globalThis.Boolean(object.hasLease)
+        : isSet(object.has_lease)
+        ? globalThis.Boolean(object.has_lease)
+        : undefined,
     };
   },
 
@@ -11416,6 +11490,9 @@ export const NearState: MessageFns<NearState> = {
     if (message.hasMore !== false) {
       obj.hasMore = message.hasMore;
     }
+    if (message.hasLease !== undefined) {
+      obj.hasLease = message.hasLease;
+    }
     return obj;
   },
 
@@ -11431,6 +11508,7 @@ export const NearState: MessageFns<NearState> = {
     message.changes = object.changes?.map((e) => NearChange.fromPartial(e)) || [];
     message.hasGap = object.hasGap ?? false;
     message.hasMore = object.hasMore ?? false;
+    message.hasLease = object.hasLease ?? undefined;
     return message;
   },
 };
@@ -11536,6 +11614,224 @@ export const NearChange: MessageFns<NearChange> = {
     message.name = object.name ?? "";
     message.isTag = object.isTag ?? false;
     message.offset = object.offset ?? 0;
+    return message;
+  },
+};
+
+function createBaseLeaseRequest(): LeaseRequest {
+  return { holder: "", sequence: 0, sync: undefined, wait: undefined };
+}
+
+export const LeaseRequest: MessageFns<LeaseRequest> = {
+  encode(message: LeaseRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.holder !== "") {
+      writer.uint32(10).string(message.holder);
+    }
+    if (message.sequence !== 0) {
+      writer.uint32(16).uint64(message.sequence);
+    }
+    if (message.sync !== undefined) {
+      NearSync.encode(message.sync, writer.uint32(26).fork()).join();
+    }
+    if (message.wait !== undefined) {
+      LeaseWait.encode(message.wait, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LeaseRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLeaseRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.holder = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.sequence = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.sync = NearSync.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.wait = LeaseWait.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): LeaseRequest {
+    return {
+      holder: isSet(object.holder) ? globalThis.String(object.holder) : "",
+      sequence: isSet(object.sequence) ? globalThis.Number(object.sequence) : 0,
+      sync: isSet(object.sync) ? NearSync.fromJSON(object.sync) : undefined,
+      wait: isSet(object.wait) ? LeaseWait.fromJSON(object.wait) : undefined,
+    };
+  },
+
+  toJSON(message: LeaseRequest): unknown {
+    const obj: any = {};
+    if (message.holder !== "") {
+      obj.holder = message.holder;
+    }
+    if (message.sequence !== 0) {
+      obj.sequence = Math.round(message.sequence);
+    }
+    if (message.sync !== undefined) {
+      obj.sync = NearSync.toJSON(message.sync);
+    }
+    if (message.wait !== undefined) {
+      obj.wait = LeaseWait.toJSON(message.wait);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<LeaseRequest>): LeaseRequest {
+    return LeaseRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LeaseRequest>): LeaseRequest {
+    const message = createBaseLeaseRequest();
+    message.holder = object.holder ?? "";
+    message.sequence = object.sequence ?? 0;
+    message.sync = (object.sync !== undefined && object.sync !== null) ? NearSync.fromPartial(object.sync) : undefined;
+    message.wait = (object.wait !== undefined && object.wait !== null) ? LeaseWait.fromPartial(object.wait) : undefined;
+    return message;
+  },
+};
+
+function createBaseLeaseWait(): LeaseWait {
+  return { index: 0, tags: [], prefix: "" };
+}
+
+export const LeaseWait: MessageFns<LeaseWait> = {
+  encode(message: LeaseWait, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    for (const v of message.tags) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.prefix !== "") {
+      writer.uint32(26).string(message.prefix);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LeaseWait {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLeaseWait();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.tags.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.prefix = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): LeaseWait {
+    return {
+      index: isSet(object.index) ? globalThis.Number(object.index) : 0,
+      tags: globalThis.Array.isArray(object?.tags) ? object.tags.map((e: any) => globalThis.String(e)) : [],
+      prefix: isSet(object.prefix) ? globalThis.String(object.prefix) : "",
+    };
+  },
+
+  toJSON(message: LeaseWait): unknown {
+    const obj: any = {};
+    if (message.index !== 0) {
+      obj.index = Math.round(message.index);
+    }
+    if (message.tags?.length) {
+      obj.tags = message.tags;
+    }
+    if (message.prefix !== "") {
+      obj.prefix = message.prefix;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<LeaseWait>): LeaseWait {
+    return LeaseWait.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<LeaseWait>): LeaseWait {
+    const message = createBaseLeaseWait();
+    message.index = object.index ?? 0;
+    message.tags = object.tags?.map((e) => e) || [];
+    message.prefix = object.prefix ?? "";
     return message;
   },
 };
@@ -12144,6 +12440,7 @@ function createBaseServerHello(): ServerHello {
     survivorUid: undefined,
     principal: undefined,
     servesTerms: undefined,
+    servesLeases: undefined,
   };
 }
 
@@ -12203,6 +12500,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     }
     if (message.servesTerms !== undefined) {
       writer.uint32(216).bool(message.servesTerms);
+    }
+    if (message.servesLeases !== undefined) {
+      writer.uint32(224).bool(message.servesLeases);
     }
     return writer;
   },
@@ -12366,6 +12666,14 @@ export const ServerHello: MessageFns<ServerHello> = {
             message.servesTerms = reader.bool();
             continue;
           }
+          case 28: {
+            if (tag !== 224) {
+              break;
+            }
+
+            message.servesLeases = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -12451,6 +12759,11 @@ export const ServerHello: MessageFns<ServerHello> = {
         : isSet(object.serves_terms)
         ? globalThis.Boolean(object.serves_terms)
         : undefined,
+      servesLeases: isSet(object.servesLeases)
+        ? globalThis.Boolean(object.servesLeases)
+        : isSet(object.serves_leases)
+        ? globalThis.Boolean(object.serves_leases)
+        : undefined,
     };
   },
 
@@ -12507,6 +12820,9 @@ export const ServerHello: MessageFns<ServerHello> = {
     if (message.servesTerms !== undefined) {
       obj.servesTerms = message.servesTerms;
     }
+    if (message.servesLeases !== undefined) {
+      obj.servesLeases = message.servesLeases;
+    }
     return obj;
   },
 
@@ -12534,6 +12850,7 @@ export const ServerHello: MessageFns<ServerHello> = {
     message.survivorUid = object.survivorUid ?? undefined;
     message.principal = object.principal ?? undefined;
     message.servesTerms = object.servesTerms ?? undefined;
+    message.servesLeases = object.servesLeases ?? undefined;
     return message;
   },
 };
@@ -12940,6 +13257,7 @@ function createBaseReadBatch(): ReadBatch {
     traceparent: "",
     shedOps: undefined,
     clientConfirms: undefined,
+    isLease: undefined,
   };
 }
 
@@ -12968,6 +13286,9 @@ export const ReadBatch: MessageFns<ReadBatch> = {
     }
     if (message.clientConfirms !== undefined) {
       writer.uint32(80).bool(message.clientConfirms);
+    }
+    if (message.isLease !== undefined) {
+      writer.uint32(88).bool(message.isLease);
     }
     return writer;
   },
@@ -13049,6 +13370,14 @@ export const ReadBatch: MessageFns<ReadBatch> = {
             message.clientConfirms = reader.bool();
             continue;
           }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.isLease = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -13083,6 +13412,11 @@ export const ReadBatch: MessageFns<ReadBatch> = {
         : isSet(object.client_confirms)
         ? globalThis.Boolean(object.client_confirms)
         : undefined,
+      isLease: isSet(object.isLease)
+        ? globalThis.Boolean(object.isLease)
+        : isSet(object.is_lease)
+        ? globalThis.Boolean(object.is_lease)
+        : undefined,
     };
   },
 
@@ -13112,6 +13446,9 @@ export const ReadBatch: MessageFns<ReadBatch> = {
     if (message.clientConfirms !== undefined) {
       obj.clientConfirms = message.clientConfirms;
     }
+    if (message.isLease !== undefined) {
+      obj.isLease = message.isLease;
+    }
     return obj;
   },
 
@@ -13128,6 +13465,7 @@ export const ReadBatch: MessageFns<ReadBatch> = {
     message.traceparent = object.traceparent ?? "";
     message.shedOps = object.shedOps ?? undefined;
     message.clientConfirms = object.clientConfirms ?? undefined;
+    message.isLease = object.isLease ?? undefined;
     return message;
   },
 };
@@ -13700,6 +14038,7 @@ function createBaseWriteAnswer(): WriteAnswer {
     firstRevision: 0,
     exceptions: [],
     keepsResults: undefined,
+    leasedIndex: undefined,
   };
 }
 
@@ -13725,6 +14064,9 @@ export const WriteAnswer: MessageFns<WriteAnswer> = {
     }
     if (message.keepsResults !== undefined) {
       writer.uint32(56).bool(message.keepsResults);
+    }
+    if (message.leasedIndex !== undefined) {
+      writer.uint32(64).uint64(message.leasedIndex);
     }
     return writer;
   },
@@ -13798,6 +14140,14 @@ export const WriteAnswer: MessageFns<WriteAnswer> = {
             message.keepsResults = reader.bool();
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.leasedIndex = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -13829,6 +14179,11 @@ export const WriteAnswer: MessageFns<WriteAnswer> = {
         : isSet(object.keeps_results)
         ? globalThis.Boolean(object.keeps_results)
         : undefined,
+      leasedIndex: isSet(object.leasedIndex)
+        ? globalThis.Number(object.leasedIndex)
+        : isSet(object.leased_index)
+        ? globalThis.Number(object.leased_index)
+        : undefined,
     };
   },
 
@@ -13855,6 +14210,9 @@ export const WriteAnswer: MessageFns<WriteAnswer> = {
     if (message.keepsResults !== undefined) {
       obj.keepsResults = message.keepsResults;
     }
+    if (message.leasedIndex !== undefined) {
+      obj.leasedIndex = Math.round(message.leasedIndex);
+    }
     return obj;
   },
 
@@ -13870,6 +14228,7 @@ export const WriteAnswer: MessageFns<WriteAnswer> = {
     message.firstRevision = object.firstRevision ?? 0;
     message.exceptions = object.exceptions?.map((e) => OpException.fromPartial(e)) || [];
     message.keepsResults = object.keepsResults ?? undefined;
+    message.leasedIndex = object.leasedIndex ?? undefined;
     return message;
   },
 };
@@ -14092,7 +14451,16 @@ export const OpException: MessageFns<OpException> = {
 };
 
 function createBaseReadAnswer(): ReadAnswer {
-  return { transmission: 0, code: 0, message: "", revision: 0, ageMs: 0, results: [], unconfirmed: undefined };
+  return {
+    transmission: 0,
+    code: 0,
+    message: "",
+    revision: 0,
+    ageMs: 0,
+    results: [],
+    unconfirmed: undefined,
+    leasedIndex: undefined,
+  };
 }
 
 export const ReadAnswer: MessageFns<ReadAnswer> = {
@@ -14117,6 +14485,9 @@ export const ReadAnswer: MessageFns<ReadAnswer> = {
     }
     if (message.unconfirmed !== undefined) {
       TermReport.encode(message.unconfirmed, writer.uint32(58).fork()).join();
+    }
+    if (message.leasedIndex !== undefined) {
+      writer.uint32(64).uint64(message.leasedIndex);
     }
     return writer;
   },
@@ -14190,6 +14561,14 @@ export const ReadAnswer: MessageFns<ReadAnswer> = {
             message.unconfirmed = TermReport.decode(reader, reader.uint32());
             continue;
           }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.leasedIndex = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -14215,6 +14594,11 @@ export const ReadAnswer: MessageFns<ReadAnswer> = {
         : 0,
       results: globalThis.Array.isArray(object?.results) ? object.results.map((e: any) => ReadResult.fromJSON(e)) : [],
       unconfirmed: isSet(object.unconfirmed) ? TermReport.fromJSON(object.unconfirmed) : undefined,
+      leasedIndex: isSet(object.leasedIndex)
+        ? globalThis.Number(object.leasedIndex)
+        : isSet(object.leased_index)
+        ? globalThis.Number(object.leased_index)
+        : undefined,
     };
   },
 
@@ -14241,6 +14625,9 @@ export const ReadAnswer: MessageFns<ReadAnswer> = {
     if (message.unconfirmed !== undefined) {
       obj.unconfirmed = TermReport.toJSON(message.unconfirmed);
     }
+    if (message.leasedIndex !== undefined) {
+      obj.leasedIndex = Math.round(message.leasedIndex);
+    }
     return obj;
   },
 
@@ -14258,6 +14645,7 @@ export const ReadAnswer: MessageFns<ReadAnswer> = {
     message.unconfirmed = (object.unconfirmed !== undefined && object.unconfirmed !== null)
       ? TermReport.fromPartial(object.unconfirmed)
       : undefined;
+    message.leasedIndex = object.leasedIndex ?? undefined;
     return message;
   },
 };

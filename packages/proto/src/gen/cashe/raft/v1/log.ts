@@ -217,6 +217,9 @@ export interface EntryHeader {
     | //
     /** Starts returning the slots of a cancelled split or merge (group 0). Format 19. */
     { $case: "returnSlots"; value: ReturnSlotsCommand }
+    | //
+    /** Records whether clients may hold leases on this group. Format 26. */
+    { $case: "markLeases"; value: MarkLeasesCommand }
     | undefined;
   /**
    * Makes the entry a round: the leader evaluated its batches against the state after this index.
@@ -563,6 +566,12 @@ export interface SetBudgetCommand {
   pool: number;
   /** The group keeps as much of its former budget as it uses. Format 20. */
   isSoft?: boolean | undefined;
+}
+
+/** MarkLeasesCommand tells later leaders whether they must expect client leases of earlier ones. */
+export interface MarkLeasesCommand {
+  /** Set before the first lease is granted, and cleared only when all leases have ended. */
+  isMarked: boolean;
 }
 
 /** MoveKeysCommand carries one chunk of migrating keys. */
@@ -1118,6 +1127,9 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       case "returnSlots":
         ReturnSlotsCommand.encode(message.command.value, writer.uint32(290).fork()).join();
         break;
+      case "markLeases":
+        MarkLeasesCommand.encode(message.command.value, writer.uint32(362).fork()).join();
+        break;
     }
     if (message.evaluatedAfter !== 0) {
       writer.uint32(192).uint64(message.evaluatedAfter);
@@ -1347,6 +1359,14 @@ export const EntryHeader: MessageFns<EntryHeader> = {
             message.command = { $case: "returnSlots", value: ReturnSlotsCommand.decode(reader, reader.uint32()) };
             continue;
           }
+          case 45: {
+            if (tag !== 362) {
+              break;
+            }
+
+            message.command = { $case: "markLeases", value: MarkLeasesCommand.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 24: {
             if (tag !== 192) {
               break;
@@ -1493,6 +1513,10 @@ export const EntryHeader: MessageFns<EntryHeader> = {
         ? { $case: "returnSlots", value: ReturnSlotsCommand.fromJSON(object.returnSlots) }
         : isSet(object.return_slots)
         ? { $case: "returnSlots", value: ReturnSlotsCommand.fromJSON(object.return_slots) }
+        : isSet(object.markLeases)
+        ? { $case: "markLeases", value: MarkLeasesCommand.fromJSON(object.markLeases) }
+        : isSet(object.mark_leases)
+        ? { $case: "markLeases", value: MarkLeasesCommand.fromJSON(object.mark_leases) }
         : undefined,
       evaluatedAfter: isSet(object.evaluatedAfter)
         ? globalThis.Number(object.evaluatedAfter)
@@ -1567,6 +1591,8 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       obj.cancelSplit = CancelSplitCommand.toJSON(message.command.value);
     } else if (message.command?.$case === "returnSlots") {
       obj.returnSlots = ReturnSlotsCommand.toJSON(message.command.value);
+    } else if (message.command?.$case === "markLeases") {
+      obj.markLeases = MarkLeasesCommand.toJSON(message.command.value);
     }
     if (message.evaluatedAfter !== 0) {
       obj.evaluatedAfter = Math.round(message.evaluatedAfter);
@@ -1708,6 +1734,12 @@ export const EntryHeader: MessageFns<EntryHeader> = {
       case "returnSlots": {
         if (object.command?.value !== undefined && object.command?.value !== null) {
           message.command = { $case: "returnSlots", value: ReturnSlotsCommand.fromPartial(object.command.value) };
+        }
+        break;
+      }
+      case "markLeases": {
+        if (object.command?.value !== undefined && object.command?.value !== null) {
+          message.command = { $case: "markLeases", value: MarkLeasesCommand.fromPartial(object.command.value) };
         }
         break;
       }
@@ -5000,6 +5032,79 @@ export const SetBudgetCommand: MessageFns<SetBudgetCommand> = {
     message.partner = object.partner ?? 0;
     message.pool = object.pool ?? 0;
     message.isSoft = object.isSoft ?? undefined;
+    return message;
+  },
+};
+
+function createBaseMarkLeasesCommand(): MarkLeasesCommand {
+  return { isMarked: false };
+}
+
+export const MarkLeasesCommand: MessageFns<MarkLeasesCommand> = {
+  encode(message: MarkLeasesCommand, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.isMarked !== false) {
+      writer.uint32(8).bool(message.isMarked);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MarkLeasesCommand {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMarkLeasesCommand();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.isMarked = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): MarkLeasesCommand {
+    return {
+      isMarked: isSet(object.isMarked)
+        ? globalThis.Boolean(object.isMarked)
+        : isSet(object.is_marked)
+        ? globalThis.Boolean(object.is_marked)
+        : false,
+    };
+  },
+
+  toJSON(message: MarkLeasesCommand): unknown {
+    const obj: any = {};
+    if (message.isMarked !== false) {
+      obj.isMarked = message.isMarked;
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<MarkLeasesCommand>): MarkLeasesCommand {
+    return MarkLeasesCommand.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<MarkLeasesCommand>): MarkLeasesCommand {
+    const message = createBaseMarkLeasesCommand();
+    message.isMarked = object.isMarked ?? false;
     return message;
   },
 };
