@@ -40,7 +40,8 @@ function argumentText(args: readonly unknown[], keepsOrder: boolean): string {
 }
 
 function shortened(text: string): string {
-  if (Buffer.byteLength(text) <= KEY_BYTES_MAX) return text;
+  // A UTF-16 unit takes at most 3 bytes.
+  if (3 * text.length <= KEY_BYTES_MAX || Buffer.byteLength(text) <= KEY_BYTES_MAX) return text;
   return `#${createHash('sha256').update(text).digest('base64url')}`;
 }
 

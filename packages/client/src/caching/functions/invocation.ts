@@ -20,6 +20,7 @@ import { type OwnedStamp, STAMPED_SOURCE, Stamping, wildcardFor } from './change
 import type { Definition, FunctionPorts, Identity } from './definition.js';
 import { Dependencies, NO_GROUP } from './dependencies.js';
 import { LogView } from './log-view.js';
+import { memoryHit, NO_HIT } from './memory-hit.js';
 import { keyOnShard, Original } from './shard-copies.js';
 import { firstTtlMsIn } from './stored-form.js';
 
@@ -60,7 +61,14 @@ export async function invoke<Args extends unknown[], Value>(
   const outer = caching.functions.current;
   const leavingNextCache = caching.functions.leaveNextCache?.(definition.name);
   if (leavingNextCache !== undefined) await leavingNextCache;
-  const invocation = new Invocation(caching, definition, definition.identify(args), outer);
+  const identity = definition.identify(args);
+  const hit = outer === undefined ? memoryHit(caching, definition, identity.key) : NO_HIT;
+  if (hit !== NO_HIT) {
+    definition.payoff.returned(caching.time.nowMs() - beganMs, undefined);
+    caching.functions.excludeFromOtherClients(definition.name, 'earlier');
+    return hit;
+  }
+  const invocation = new Invocation(caching, definition, identity, outer);
   try {
     const { result, value } = await invocation.answer();
     const nowMs = caching.time.nowMs();
