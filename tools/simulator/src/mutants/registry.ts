@@ -2,6 +2,7 @@
 
 import { cachingMutants } from './caching-mutants.js';
 import { changeLogMutants } from './change-log-mutants.js';
+import { clientLeaseMutants } from './client-lease-mutants.js';
 import { clientMutants } from './client-mutants.js';
 import { commandMutants } from './command-mutants.js';
 import { configurationMutants } from './configuration-mutants.js';
@@ -62,7 +63,7 @@ export const mutants: readonly Mutant[] = [
   ...orderMutants,
   ...regressionMutants,
   ...configurationMutants,
-  ...[...cachingMutants, ...loaderMutants, ...edgeMutants].map((mutant) => ({
+  ...[...cachingMutants, ...clientLeaseMutants, ...loaderMutants, ...edgeMutants].map((mutant) => ({
     ...mutant,
     isSimulated: false,
   })),

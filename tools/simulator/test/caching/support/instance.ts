@@ -5,6 +5,7 @@ import { cacheGet } from '@cashe/codec/api';
 import { type Caller, type Connector, type Core, createCore } from '@cashe/engine';
 import { type CoreOptions, coreDefaults } from '@cashe/engine/api';
 import { simConnector } from '../../../src/clients/session-link.js';
+import { NodeClock } from '../../../src/environment/node-clock.js';
 import type { Timer } from '../../../src/environment/virtual-time.js';
 import type { Simulation } from '../../../src/run/simulation.js';
 
@@ -14,14 +15,19 @@ const TIMEOUT_MS = 20_000;
 export class Instance {
   readonly name: string;
   readonly cashe: Cashe;
+  readonly clock: NodeClock;
   caching: ReturnType<typeof createCaching> | undefined;
   /** The outcomes of its sets with a load token. */
   readonly stores = { stored: 0, rejected: 0 };
+  /** The responses to its lease requests, for one shard or all, arrive later than all others. */
+  leaseDelay: { readonly ms: number; readonly group?: number | undefined } | undefined;
   readonly #simulation: Simulation;
   readonly #core: Core;
   readonly #ran: () => void;
   readonly #heldRequests = new Map<string, (() => void)[]>();
   #backlog: (() => void)[] | undefined;
+  readonly #hangUps = new Set<(noticeMs: number) => void>();
+  #clockRate = 1;
   #takeRead: ((deliver: () => void) => void) | undefined;
 
   /** `ran` is called after each event of the process, which may have settled promises. */
@@ -35,7 +41,8 @@ export class Instance {
     this.#simulation = simulation;
     this.#ran = ran;
     const random = simulation.random.fork();
-    const nowMs = (): number => simulation.time.nowMs;
+    this.clock = new NodeClock(simulation.time);
+    const nowMs = (): number => this.clock.nowMs();
     const core = createCore(
       {
         clock: { nowMs },
@@ -51,8 +58,10 @@ export class Instance {
     );
     this.#core = core;
     this.#countStores(core);
+    this.#delayLeases(core);
     const time = {
       nowMs,
+      wallMs: () => this.clock.wallMs(),
       fraction: () => random.fraction(),
       after: (ms: number, run: () => void) => this.#after(ms, run).cancel,
     };
@@ -114,6 +123,25 @@ export class Instance {
     time.after(ms, runNext);
   }
 
+  /** Like `pause`, but its monotonic clock stops too, as in a suspended machine. */
+  suspend(ms: number): void {
+    if (this.#backlog !== undefined) return;
+    this.clock.setRate(0);
+    this.#simulation.time.after(ms, () => this.clock.setRate(this.#clockRate));
+    this.pause(ms);
+  }
+
+  /** Its clocks and timers run at this rate from now on. */
+  drift(rate: number): void {
+    this.#clockRate = rate;
+    this.clock.setRate(rate);
+  }
+
+  /** The nodes see its connections close, which the process notices only after this time. */
+  hangUp(noticeMs: number): void {
+    for (const hangUp of [...this.#hangUps]) hangUp(noticeMs);
+  }
+
   /** Holds back the next response to a read, and resolves with a function that delivers it. */
   holdNextRead(): Promise<() => void> {
     return new Promise((resolve) => {
@@ -142,7 +170,8 @@ export class Instance {
 
   #after(ms: number, run: () => void): Timer {
     let isCancelled = false;
-    const timer = this.#simulation.time.after(ms, () => this.#enter(() => isCancelled || run()));
+    const fire = (): void => this.#enter(() => isCancelled || run());
+    const timer = this.#simulation.time.after(ms / this.#clockRate, fire);
     return {
       cancel: () => {
         isCancelled = true;
@@ -167,9 +196,17 @@ export class Instance {
           onTopology: (topology) => enter(() => handler.onTopology(topology)),
           onClosed: (failure) => enter(() => handler.onClosed(failure)),
         });
+        const hangUp = (noticeMs: number): void => {
+          this.#hangUps.delete(hangUp);
+          link.close();
+          const failure = { code: 'UNAVAILABLE', message: 'the connection was reset' } as const;
+          this.#after(noticeMs, () => isClosed || handler.onClosed(failure));
+        };
+        this.#hangUps.add(hangUp);
         return {
           writable: true,
           send: (request) => {
+            if (!this.#hangUps.has(hangUp)) return;
             const held = this.#heldRequests.get(endpoint);
             if (held === undefined) link.send(request);
             else held.push(() => link.send(request));
@@ -177,11 +214,22 @@ export class Instance {
           watchTopology: () => link.watchTopology(),
           close: () => {
             isClosed = true;
+            this.#hangUps.delete(hangUp);
             link.close();
           },
         };
       },
     };
+  }
+
+  #delayLeases({ leases }: Core): void {
+    const renew = leases.renew.bind(leases);
+    leases.renew = (group, sync, done) =>
+      renew(group, sync, (response) => {
+        const delay = this.leaseDelay;
+        if (delay === undefined || (delay.group ?? group) !== group) done(response);
+        else this.#after(delay.ms, () => done(response));
+      });
   }
 
   #countStores(core: Core): void {
