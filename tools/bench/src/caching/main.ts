@@ -40,6 +40,7 @@ On three nodes of Cashe:
   scope        the same, with a scope for each request
   maxStaleMs   with near: { maxStaleMs }
   cached       cashe.cached with only a TTL, and a scope for each request
+  lease        cashe.cached with near: { lease: true }, and no scopes
 
   --cases LIST        default all
   --seconds N         per case, in alternating rounds of up to ${ROUND_SECONDS}; default 40
@@ -97,7 +98,8 @@ const cases: Readonly<Record<string, Case>> = {
     hasBaseline: true,
     open: (at, of, { maxStaleMs }) => withNamespace(at, of, { near: { maxStaleMs } }),
   },
-  cached: { ...consistent, open: withCachedFunction },
+  cached: { ...consistent, open: (at) => withCachedFunction(at, false) },
+  lease: { ...consistent, open: (at) => withCachedFunction(at, true) },
 };
 
 /** A case on its running servers. */

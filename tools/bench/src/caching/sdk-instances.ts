@@ -24,16 +24,17 @@ export async function withNamespace(
   };
 }
 
-export async function withCachedFunction(endpoint: string): Promise<Instance> {
+export async function withCachedFunction(endpoint: string, lease: boolean): Promise<Instance> {
   const cashe = await connect({ endpoints: [endpoint], timeoutMs, appVersion: '1' });
   const read = cashe.cached('row', (_key: string, load?: () => Promise<Row>) => load!(), {
     ttlMs: ROW_TTL_MS,
     key: (key) => key,
+    near: { lease },
   });
   return {
     read,
     invalidate: (key) => read.invalidate(key),
-    wrap: (handle) => cashe.scope(handle),
+    ...(!lease && { wrap: (handle) => cashe.scope(handle) }),
     close: () => cashe.close(),
   };
 }
