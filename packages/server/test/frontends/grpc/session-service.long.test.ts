@@ -37,6 +37,7 @@ describe('hello', () => {
       protocolVersion: 1,
       servesWaits: true,
       servesTerms: true,
+      servesLeases: true,
       principal: 'anonymous',
       ...hello,
       batchesMax: 7,
