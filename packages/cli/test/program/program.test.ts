@@ -121,6 +121,7 @@ describe('serve', () => {
             metrics: { host: '', port: 3090 },
           },
           access: { roles: [], bindings: [], tokens: [] },
+          omittedAccess: [],
           waitForJoin: false,
           zone: '',
           insecure: true,

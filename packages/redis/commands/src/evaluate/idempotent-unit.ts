@@ -28,7 +28,7 @@ const NO_WRITES = '^';
 
 interface UnitResult {
   readonly reply: Bytes;
-  /** Whether a failed script may have written, in this call or the first. Its record is no write. */
+  /** Whether a failed script may have written, now or in the first call. Its record is no write. */
   readonly hasWritten: boolean;
 }
 

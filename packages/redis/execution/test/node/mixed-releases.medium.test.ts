@@ -12,8 +12,8 @@ import type { SimNode } from '../../../../core/host/test/support/sim-node.js';
 import { startCommands } from '../support/command-client.js';
 import { startCluster } from '../support/command-cluster.js';
 
-const newer = withNewerOp('delete');
-const later = opFor.delete('later');
+const newer = withNewerOp('invalidateTag');
+const later = opFor.invalidateTag('later');
 
 /** Tracks the highest format version among the entries that the replica receives from now on. */
 function newestReceived({ replica }: SimNode): () => number {

@@ -1,7 +1,7 @@
 // Tests that bootstrap reacts to events instead of waiting for the next polling round. Runs one of
 // three initial members against fakes of the other two, on a manual clock.
 import { randomBytes } from 'node:crypto';
-import { FORMAT_VERSION, openPolicy } from '@cashe/codec';
+import { BASE_FORMAT, FORMAT_VERSION, openPolicy } from '@cashe/codec';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import type { Founder } from '../../../src/config/options.js';
 import type { AdmissionContext } from '../../../src/node/bootstrap/admission.js';
@@ -169,13 +169,15 @@ describe('an initial member', () => {
   it('records the log format of each member, and creates the cluster in the oldest', async () => {
     const one = new Lone('n1');
     one.responses = new Map([
-      ['n2', { ...blank('n2'), formatVersionMax: 24 }],
+      ['n2', { ...blank('n2'), formatVersionMax: BASE_FORMAT }],
       ['n3', blank('n3')],
     ]);
     const [end] = await Promise.all([one.bootstrapping.run(), jest.advanceTimersByTimeAsync(30)]);
-    const formats = [FORMAT_VERSION, 24, FORMAT_VERSION];
+    const formats = [FORMAT_VERSION, BASE_FORMAT, FORMAT_VERSION];
     const members = formats.map((formatVersionMax) => ({ formatVersionMax }));
-    expect(end).toMatchObject({ admission: { genesis: { formatVersion: 24, founders: members } } });
+    expect(end).toMatchObject({
+      admission: { genesis: { formatVersion: BASE_FORMAT, founders: members } },
+    });
   });
 
   it('hashes its configuration as 0.5.0 does, unless it uses a newer setting', () => {
@@ -323,9 +325,9 @@ describe('initial members with different files', () => {
 
   it('wait for a member that runs an old release, and say so', async () => {
     const members = founders.map(({ id }) => new Lone(id));
-    const older = (one: BootstrapResponse) => ({ ...one, formatVersionMax: 23 });
+    const older = (one: BootstrapResponse) => ({ ...one, formatVersionMax: BASE_FORMAT - 1 });
     expect(await poll(members, older)).toEqual([0, 0, 0]);
-    expect(members[0].waits[0]).toContain('lacks log format 24');
+    expect(members[0].waits[0]).toContain(`lacks log format ${BASE_FORMAT}`);
   });
 
   it('wait for a member with a setting that they do not know, and do not quote it', async () => {
