@@ -1,6 +1,6 @@
 // A deposed leader responds to a read at once, and only the client can tell that it is deposed.
 import { afterEach, expect, it, jest } from '@jest/globals';
-import { TermRound } from '../../../packages/core/engine/src/connections/term-round.js';
+import { TermRound } from '../../../packages/core/engine/test/support/term-round.js';
 import { lineOf, runPlan } from '../src/run/run.js';
 import { planOf } from '../src/run/run-plan.js';
 

@@ -30,7 +30,7 @@ export interface Trial {
   readonly test: TestOutcome | undefined;
 }
 
-/** When seeds run. Whichever comes second, seeds or test, runs only if the mutant is still alive. */
+/** Whichever comes second, the seeds or the test, runs only if the mutant is still alive. */
 export type SeedsTurn = 'before the test' | 'after the test' | 'never';
 
 interface TrialOptions {

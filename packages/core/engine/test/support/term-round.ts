@@ -1,0 +1,1 @@
+export { TermRound } from '../../src/connections/term-round.js';
