@@ -11,6 +11,8 @@ interface World {
   /** Node b's, at the second check. The commit index is 100 at the first, and then 200. */
   readonly appliedIndex?: number;
   readonly nextKeyGroups?: string;
+  /** How long node b takes to acknowledge entries. A learner takes one tick. */
+  readonly ackTicks?: number;
 }
 
 /** Returns the groups whose leadership is transferred. */
@@ -24,11 +26,13 @@ function transferred(world: World): number[] {
     byReplica: ({ replicaId }: { replicaId: number }) => (replicaId === 1 ? a : b),
     others: () => [{ ...b, replicas: [1, 2].map((group) => ({ group, replicaId: 2 })) }],
   };
+  const voter = { replicaId: 2, learner: false, appliedIndex, ackTicks: world.ackTicks ?? 1 };
+  const learner = { replicaId: 9, learner: true, appliedIndex, ackTicks: 1 };
   const replicaOf = (group: number) => ({
     isSettled: group > 0,
     raft: {
       status: () => ({ commitIndex, progress: [{ state: isSending ? 'snapshot' : 'replicate' }] }),
-      ablePeers: () => (commitIndex > 100 ? [{ replicaId: 2, learner: false, appliedIndex }] : []),
+      ablePeers: () => (commitIndex > 100 ? [voter, learner] : []),
       transferLeadership: () => handed.push(group),
     },
   });
@@ -53,10 +57,13 @@ describe('a node that leads more groups than others', () => {
     expect([transferred({}), transferred({ movesTo: 'd' })]).toEqual([[1], [1]]);
   });
 
-  it.each([{ movesTo: 'b' }, { isSending: true }, { nextKeyGroups: 'a*' }, { appliedIndex: 99 }])(
-    'waits with %j, unless cordoned',
-    (world) => {
-      expect([transferred(world), transferred({ ...world, isCordoned: true })]).toEqual([[], [1]]);
-    },
-  );
+  it.each([
+    { movesTo: 'b' },
+    { isSending: true },
+    { nextKeyGroups: 'a*' },
+    { appliedIndex: 99 },
+    { ackTicks: 80 },
+  ])('waits with %j, unless cordoned', (world) => {
+    expect([transferred(world), transferred({ ...world, isCordoned: true })]).toEqual([[], [1]]);
+  });
 });

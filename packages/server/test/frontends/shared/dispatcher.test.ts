@@ -99,7 +99,7 @@ describe('a minimal line-based frontend', () => {
   });
 
   it.each([
-    ['get', undefined, 5_000],
+    ['get', undefined, 4_000],
     ['get', 100_000, 60_000],
     ['removeMember', undefined, 30_000],
     ['removeMember', 1_000, 980],
