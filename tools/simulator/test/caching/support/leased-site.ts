@@ -138,7 +138,9 @@ export class LeasedSite {
       this.#promised[id] = Math.max(this.#promised[id]!, version);
       return this.#nowMs - beganMs;
     })();
-    const writtenMs = checksDelays ? cashe.set('other', '').then(() => this.#nowMs - beganMs) : 0;
+    // In the call order, this write follows both a clear and an invalidation of the row.
+    const write = () => cashe.set('row:other', '', { tags: [row.tagOf(id)] });
+    const writtenMs = checksDelays ? write().then(() => this.#nowMs - beganMs) : 0;
     const built = this.#buildPages(instance, id, invalidated);
     const [waitedMs, otherMs] = await Promise.all([invalidated, writtenMs, built]);
     if (!checksDelays || !this.checksDelays) return;
@@ -161,7 +163,7 @@ export class LeasedSite {
   }
 
   async #keysOf({ cashe }: Instance, id: number): Promise<string[]> {
-    const keys: string[] = [];
+    const keys = ['row:other'];
     for (const prefix of [`row:(${id})`, `page:(${id},`]) {
       for await (const { key } of cashe.scan({ prefix })) keys.push(key);
     }
