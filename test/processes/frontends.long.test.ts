@@ -257,7 +257,7 @@ describe('the command line', () => {
   async function cashe(...args: readonly string[]): Promise<readonly [number | null, string]> {
     const run = new ServerProcess(args);
     const { code } = await run.exited;
-    return [code, run.stdout + run.lines.map(({ message }) => message).join('\n')];
+    return [code, run.stdout + run.lines.map(({ message, error = message }) => error).join('\n')];
   }
 
   it('uses the documented exit codes', async () => {
