@@ -45,9 +45,8 @@ export interface Actions
   status(options: CallOptions & StatusFlags): Promise<number>;
   groups(options: CallOptions & { readonly json: boolean }): Promise<number>;
   members(options: CallOptions & { readonly json: boolean }): Promise<number>;
-  /** Without an id, removes the node at the endpoint. */
   leave(
-    id: string | undefined,
+    id: string,
     /** `isPatient` keeps waiting after the timeout, as long as replicas are being copied. */
     options: CallOptions & { readonly replace: boolean; readonly isPatient?: boolean },
   ): Promise<number>;

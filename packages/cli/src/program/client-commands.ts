@@ -80,9 +80,9 @@ function addClusterCommands(program: Command, actions: Actions, finish: Finish):
     .action((options: Listing) => finish(actions.members(callOptions(options))));
   withCallOptions(program.command('leave'), leaveTimeoutMs)
     .description('remove a node from the cluster; the node then exits')
-    .argument('[id]', 'node id (default: the node at the endpoint)')
+    .argument('<id>', 'node id')
     .option('--replace', 'allow a replacement node to join under the same id', false)
-    .action((id: string | undefined, options: CallOptions & { replace: boolean }, command) => {
+    .action((id: string, options: CallOptions & { replace: boolean }, command) => {
       const isPatient = command.getOptionValueSource('timeout') === 'default';
       return finish(actions.leave(id, { ...callOptions(options), isPatient }));
     });
@@ -153,7 +153,7 @@ function addMerge(program: Command, actions: Actions, finish: Finish): void {
   const positive = (word: string): number => integerWord(word, 1, groupMax);
   withCallOptions(program.command('merge'), callTimeoutMs)
     .description('merge a shard into the shard of an adjacent slot range')
-    .argument('[shard]', 'the shard that gives up its slots (default: automatic)', positive)
+    .argument('[shard]', 'the shard that gives up its slots; required without --shards', positive)
     .option('--into <SHARD>', 'the shard that receives them (default: automatic)', positive)
     .addOption(
       new Option('--shards <NUMBER>', 'merge until this many shards are left, and wait for that')

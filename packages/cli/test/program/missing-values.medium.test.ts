@@ -104,6 +104,20 @@ it('rejects every empty argument but the data of set and exec', async () => {
   expect(accepted).toEqual(['set value', 'exec command']);
 });
 
+it('has no optional argument whose absence could choose what is removed', async () => {
+  const optional = leaves
+    .filter(({ command }) => command.registeredArguments.some(({ required }) => !required))
+    .map(({ path }) => path.join(' '));
+  const reads = ['config get', 'count', 'scan', 'subscribe', 'watch'];
+  const takeStandardInput = ['delete-many', 'set', 'set-many', 'transaction'];
+  const needAnOptionInstead = ['clear', 'merge'];
+  const leaveAllWorking = ['cert issue', 'cert renew', 'init', 'transfer'];
+  expect(optional.sort()).toEqual(
+    [...reads, ...takeStandardInput, ...needAnOptionInstead, ...leaveAllWorking].sort(),
+  );
+  await expectRejected(['leave', '--replace'], 'id');
+});
+
 it.each([
   [['--zone', '--leaderaddr=a:1'], '--zone'],
   [['-zone', '-leaderaddr=a:1'], '--zone'],

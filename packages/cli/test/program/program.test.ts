@@ -322,7 +322,6 @@ describe('the client commands', () => {
     ],
     [['groups'], ['groups', { ...defaults, json: false }]],
     [['members'], ['members', { ...defaults, json: false }]],
-    [['leave'], ['leave', undefined, { ...defaults, timeoutMs: 60_000, replace: false }]],
     [
       ['leave', 'raft2'],
       ['leave', 'raft2', { ...defaults, timeoutMs: 60_000, replace: false }],
@@ -475,7 +474,7 @@ it.each([
   ['increment k --ttl 7d', 'increment k --ttl 604800000'],
   ['get k --timeout 2m', 'get k --timeout 120000'],
   ['backup f --timeout 30s', 'backup f --timeout 30000'],
-  ['leave --timeout 250ms', 'leave --timeout 250'],
+  ['leave a --timeout 250ms', 'leave a --timeout 250'],
   ['status --wait 5m', 'status --wait 300'],
 ])('%s means %s', async (withUnit, plain) => {
   const [given, expected] = [await run(withUnit.split(' ')), await run(plain.split(' '))];

@@ -5,7 +5,7 @@ import type { OpenCluster } from '../../connection/cluster-client.js';
 import { withCluster } from '../../connection/with-cluster.js';
 import type { Io } from '../../io/io.js';
 import type { Actions } from '../../program/actions.js';
-import { CommandError, exitCodes } from '../../program/exit-codes.js';
+import { exitCodes } from '../../program/exit-codes.js';
 import { membersText, responsesOf } from './cluster-text.js';
 import { groupsJson, groupsText } from './groups-text.js';
 import { untilLeft } from './leave-progress.js';
@@ -41,22 +41,15 @@ export function clusterActions(open: OpenCluster, io: Io): ClusterActions {
       else await io.write(membersText(members, await collectSteps(open, options)));
       return exitCodes.ok;
     },
-    leave: async (id, options) => {
-      if (id === undefined && options.endpoints.length > 1) {
-        const message =
-          'leave: several endpoints given; name the node to remove, or pass one --endpoint';
-        throw new CommandError(exitCodes.usage, message);
-      }
-      const left = await withCluster(open, options, async (api) => {
-        const nodeId = id ?? (await api.status()).nodeId;
+    leave: async (nodeId, options) => {
+      await withCluster(open, options, (api) => {
         const leave = () => api.removeMember({ nodeId, replace: options.replace });
-        await untilLeft({ open, io, options, nodeId, isPatient: options.isPatient }, leave);
-        return nodeId;
+        return untilLeft({ open, io, options, nodeId, isPatient: options.isPatient }, leave);
       });
       const next = options.replace
-        ? `one new data directory may join as ${left}`
-        : `nobody can join as ${left} until cashe readmit ${left}`;
-      await io.write(`${left} left the cluster: ${next}\n`);
+        ? `one new data directory may join as ${nodeId}`
+        : `nobody can join as ${nodeId} until cashe readmit ${nodeId}`;
+      await io.write(`${nodeId} left the cluster: ${next}\n`);
       return exitCodes.ok;
     },
     readmit: async (id, options) => {

@@ -14,6 +14,9 @@ export async function merge(
   { shards, ...named }: MergeGroupRequest & { readonly shards: number },
   options: CallOptions,
 ): Promise<number> {
+  if ((named.group === 0) === (shards === 0)) {
+    throw new CommandError(exitCodes.usage, 'merge: either name a shard or pass --shards');
+  }
   const request = { group: named.group || undefined, into: named.into || undefined };
   const start = async (): Promise<string> => {
     const { group, into } = await withCluster(open, options, (api) => api.mergeGroup(request));
@@ -22,9 +25,6 @@ export async function merge(
   if (shards === 0) {
     await io.write(`${await start()}: see cashe groups for progress\n`);
     return exitCodes.ok;
-  }
-  if (named.group !== 0) {
-    throw new CommandError(exitCodes.usage, 'merge: name a shard or pass --shards, not both');
   }
   for (;;) {
     const left = shardCount(await membersBetweenSplits(open, options, io));

@@ -328,14 +328,6 @@ describe('leave', () => {
     );
   });
 
-  it('removes the node at the endpoint when none is named', async () => {
-    const removed: string[] = [];
-    const here = StatusResponse.create({ nodeId: 'raft1' });
-    const endpoint = await play({ removed, status: () => here });
-    await clusterActions(openCluster, fakeIo()).leave(undefined, gone(endpoint));
-    expect(removed).toEqual(['raft1']);
-  });
-
   it.each([
     [status.UNAVAILABLE, 'not_committed', ['a']],
     [status.UNAVAILABLE, 'unknown', []],
@@ -347,11 +339,6 @@ describe('leave', () => {
     const leaving = clusterActions(openCluster, fakeIo()).leave('a', options);
     await leaving.catch(() => undefined);
     expect(removed).toEqual(ids);
-  });
-
-  it('does not guess which of several endpoints is meant', async () => {
-    const leaving = clusterActions(openCluster, fakeIo()).leave(undefined, gone('a:1', 'b:1'));
-    await expect(leaving).rejects.toMatchObject({ exitCode: 2 });
   });
 
   it.each([
@@ -372,6 +359,18 @@ describe('leave', () => {
       });
     },
   );
+});
+
+it.each([
+  { group: 0, into: 0, shards: 0 },
+  { group: 0, into: 2, shards: 0 },
+  { group: 3, into: 0, shards: 1 },
+])('does not guess what a merge of %j means', async (request) => {
+  const merging = clusterActions(openCluster, fakeIo()).merge(request, call(await play({})));
+  await expect(merging).rejects.toMatchObject({
+    exitCode: 2,
+    message: 'merge: either name a shard or pass --shards',
+  });
 });
 
 describe('transfer', () => {
