@@ -150,6 +150,7 @@ const sessionBodies = {
 const opValues = {
   imports: [
     ...codecImports,
+    "import { createRequestReader } from '../../wire/request-reader.js';",
     "import { changeKindNumber, changeKindOf, collectionTypeOf, gapReasonNumber, gapReasonOf } from '../value-enums.js';",
   ],
   exports: [
@@ -263,7 +264,7 @@ const subscriptions = {
 const unaryRequests = {
   hasRequests: true,
   imports: [
-    "import { CodecError, createReader, TRANSACTION_CONDITIONS_MAX, TRANSACTION_OPS_MAX, type WireReader } from '@cashe/codec';",
+    "import { CodecError, createRequestReader, TRANSACTION_CONDITIONS_MAX, TRANSACTION_OPS_MAX, type WireReader } from '@cashe/codec';",
     "import { knownConsistency } from '../consistency.js';",
   ],
   exports: [
@@ -291,7 +292,7 @@ const unaryRequests = {
 /** The requests that ts-proto would misread: those with a message field or a 64-bit number. */
 const clusterRequests = {
   hasRequests: true,
-  imports: ["import { createReader, type WireReader } from '@cashe/codec';"],
+  imports: ["import { createRequestReader, type WireReader } from '@cashe/codec';"],
   exports: each(
     'decode',
     'AddMemberRequest ChangeSettingsRequest ConfigureNodeRequest SetAccessRequest',

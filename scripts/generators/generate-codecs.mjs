@@ -112,13 +112,14 @@ class CodecModule {
       ...block('switch (tag)', [...cases, 'default:', `  ${unknown}`]),
     ]);
     const isNested = verb === 'read';
+    const create = isRequest ? 'createRequestReader' : 'createReader';
     const merges = isNested && isRequest;
     const earlier = merges ? `, earlier?: ${name}` : '';
     const parameter = isNested ? `reader: WireReader${earlier}` : 'bytes: Uint8Array';
     const parent =
       inherits.length > 0 ? `, parent: Pick<${name}, '${inherits.join("' | '")}'>` : '';
     return block(`function ${verb}${name}(${parameter}${parent}): ${this.#use(name)}`, [
-      isNested ? 'const outer = reader.enter();' : 'const reader = createReader(bytes);',
+      isNested ? 'const outer = reader.enter();' : `const reader = ${create}(bytes);`,
       ...fields.map((field) => this.#variable(field, merges)),
       ...(isStrict ? ['let seen = 0;'] : []),
       ...loop,

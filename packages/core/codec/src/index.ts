@@ -632,6 +632,7 @@ export type {
 } from './types.js';
 export { allocate, ownedBytes, pushed } from './wire/memory.js';
 export { joinPieces, type Pieces, piecesBytes } from './wire/pieces.js';
+export { createRequestReader } from './wire/request-reader.js';
 export { isUtf8, isWellFormed, textAt, utf8Bytes, writeUtf8 } from './wire/utf8.js';
 export { createPieceWriter, createReader, createWriter } from './wire/wire.js';
 export { seenOnce, UINT32_MAX, type WireReader } from './wire/wire-reader.js';

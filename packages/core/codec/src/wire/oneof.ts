@@ -1,7 +1,8 @@
 /** Helpers for messages that consist of a single oneof, such as SessionRequest. */
 import { CodecError } from '../errors.js';
 import type { Pieces } from './pieces.js';
-import { WireReader } from './wire-reader.js';
+import { createRequestReader } from './request-reader.js';
+import type { WireReader } from './wire-reader.js';
 import { WireWriter } from './wire-writer.js';
 
 /** `bytesMax` is an upper bound on the encoded size, so that one allocation suffices. */
@@ -23,7 +24,7 @@ export function decodeOneof<T>(
   bytes: Uint8Array,
   read: (reader: WireReader, tag: number) => T | undefined,
 ): T {
-  const reader = new WireReader(bytes);
+  const reader = createRequestReader(bytes);
   let result: T | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     const body = read(reader, tag);

@@ -1,4 +1,11 @@
-import { CodecError, createReader, createWriter, INTEGER_MAX, seenOnce } from '@cashe/codec';
+import {
+  CodecError,
+  createReader,
+  createRequestReader,
+  createWriter,
+  INTEGER_MAX,
+  seenOnce,
+} from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import * as fc from 'fast-check';
 import { uint64 } from '../support/arbitraries.js';
@@ -117,5 +124,28 @@ describe('seenOnce', () => {
     const seen = seenOnce(seenOnce(0, 0x08), 0x12);
     expect(() => seenOnce(seen, 0x0a)).toThrow(CodecError);
     expect(seenOnce(seen, 0x1a)).not.toBe(seen);
+  });
+});
+
+describe('an unknown group', () => {
+  const nested = (depth: number) => [...Array(depth).fill(0x0b), ...Array(depth).fill(0x0c)];
+  function tagAfter(bytes: number[], create = createRequestReader): number {
+    const reader = create(Uint8Array.from(bytes));
+    reader.skip(reader.next());
+    return reader.next();
+  }
+
+  it('is skipped in a request, but not in stored data', () => {
+    expect(tagAfter([...nested(100), 0x10, 1])).toBe(0x10);
+    expect(() => tagAfter(nested(1), createReader)).toThrow('wire type 3 is not supported');
+  });
+
+  it.each([
+    ['nested more than 100 levels', nested(101)],
+    ['group 1 has no end', [0x0b, 0x10, 1]],
+    ['group 1 ends without a start', [0x0c]],
+    ['group 2 ends without a start', [0x0b, 0x14]],
+  ])('fails with "%s"', (message, bytes) => {
+    expect(() => tagAfter(bytes)).toThrow(message);
   });
 });

@@ -6,7 +6,7 @@ import {
   binaryOf,
   CodecError,
   type CommandArgs,
-  createReader,
+  createRequestReader,
   createWriter,
   fieldHead,
   isArrayReply,
@@ -40,7 +40,7 @@ interface DecodedExecute extends ExecuteInput {
 
 /** Hand-written, because one limit covers both lists of arguments. `args` may hold any bytes. */
 export function decodeExecute(bytes: Uint8Array): DecodedExecute {
-  const reader = createReader(bytes);
+  const reader = createRequestReader(bytes);
   const transaction: Bytes[][] = [];
   const watches: Bytes[] = [];
   let database = 0;

@@ -4,7 +4,7 @@
  */
 import {
   CodecError,
-  createReader,
+  createRequestReader,
   DecodedOp,
   decodeTransaction,
   encodeTransaction,
@@ -66,7 +66,7 @@ export function decodeTransactionRequest(bytes: Uint8Array): TransactionRequest 
 
 /** In a oneof the last case counts, and its adjacent occurrences are merged. */
 function decodeStep(bytes: Uint8Array): Step {
-  const reader = createReader(bytes);
+  const reader = createRequestReader(bytes);
   let step: Step = { kind: undefined, request: undefined };
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     const kind = kindOfTag(tag);

@@ -3,7 +3,7 @@
  * all descriptors at run time, which either slows the start or stalls a node that is serving.
  */
 import { Buffer } from 'node:buffer';
-import { createReader, createWriter, type WireWriter } from '@cashe/codec';
+import { createRequestReader, createWriter, type WireWriter } from '@cashe/codec';
 import { type PublicFile, publicFiles } from '@cashe/proto/reflection';
 import { type Server, type ServerDuplexStream, status } from '@grpc/grpc-js';
 import { streamOf } from '../../net/grpc-js/call-stream.js';
@@ -57,7 +57,7 @@ export function addReflection(server: Server, guard: StreamGuard): void {
 
 function decodeQuery(bytes: Uint8Array): Query {
   const query: Query = { bytes, host: '', field: undefined, name: '' };
-  const reader = createReader(bytes);
+  const reader = createRequestReader(bytes);
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     const field = tag % 8 === 2 ? tag >>> 3 : 0;
     const isQuery = field >= BY_FILENAME && field <= LIST_SERVICES;

@@ -1,6 +1,6 @@
 /** KV.Subscribe: serves a subscription to channels and patterns as a gRPC stream. */
 import { isUtf8 } from 'node:buffer';
-import { type Bytes, binaryOf, CodecError, createReader, createWriter } from '@cashe/codec';
+import { type Bytes, binaryOf, CodecError, createRequestReader, createWriter } from '@cashe/codec';
 import type { CallFailure } from '@cashe/engine/handlers';
 import type { SubscriptionKind } from '@cashe/frontend';
 import { KVService } from '@cashe/proto';
@@ -62,7 +62,7 @@ const NAMES_MAX = defaultPubSubLimits.subscriptionsMax + defaultPubSubLimits.pat
 
 /** Takes the bytes of names as they are. The generated decoder would replace invalid UTF-8. */
 export function decodeQuery(bytes: Uint8Array): SubscriptionQuery {
-  const reader = createReader(bytes);
+  const reader = createRequestReader(bytes);
   const names: Record<SubscriptionKind, Bytes[]> = { channel: [], pattern: [], shard: [] };
   let clusterId = '';
   let count = 0;

@@ -3,6 +3,7 @@
 import { createReader, createWriter } from '../../wire/wire.js';
 import type { WireReader } from '../../wire/wire-reader.js';
 import type { WireWriter } from '../../wire/wire-writer.js';
+import { createRequestReader } from '../../wire/request-reader.js';
 import { changeKindNumber, changeKindOf, collectionTypeOf, gapReasonNumber, gapReasonOf } from '../value-enums.js';
 
 export function decodeClearRange(bytes: Uint8Array): ClearRange {
@@ -175,7 +176,7 @@ export function encodeChangesRange(message: ChangesRangeInput): Uint8Array {
 }
 
 export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
-  const reader = createReader(bytes);
+  const reader = createRequestReader(bytes);
   let key$: string = '';
   let prefix$: string = '';
   let start$: string = '';

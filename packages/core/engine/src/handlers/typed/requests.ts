@@ -1,5 +1,11 @@
 /** Decodes a request of data.proto. */
-import { type Bytes, binaryOf, CodecError, createReader, type WireReader } from '@cashe/codec';
+import {
+  type Bytes,
+  binaryOf,
+  CodecError,
+  createRequestReader,
+  type WireReader,
+} from '@cashe/codec';
 import { ARGS_MAX } from '../execute-messages.js';
 import type { RequestField, RequestScalar, RequestValues } from './data-call.js';
 
@@ -8,7 +14,7 @@ const [VARINT, FIXED64, LENGTH_DELIMITED] = [0, 1, 2];
 const ID_CHARACTERS = /^[-+$>*(\d]*$/;
 
 export function decodeRequest(fields: readonly RequestField[], bytes: Uint8Array): RequestValues {
-  return readFields(fields, createReader(bytes));
+  return readFields(fields, createRequestReader(bytes));
 }
 
 /** The argument for a singular field that is not set. */

@@ -9,7 +9,7 @@ const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, set));
 
 export const messageNamed = (name: string): DescMessage => registry.getMessage(`cashe.v1.${name}`);
 
-/** The payload of a length-delimited field lacks its length. */
+/** The payload of a length-delimited field lacks its length, and that of a group its end. */
 interface Entry {
   readonly number: number;
   readonly wireType: WireType;
@@ -27,6 +27,7 @@ export function bytesOf(entries: readonly Entry[]): number[] {
     ...varint(number * 8 + wireType),
     ...(wireType === WireType.LengthDelimited ? varint(payload.length) : []),
     ...payload,
+    ...(wireType === WireType.StartGroup ? varint(number * 8 + WireType.EndGroup) : []),
   ]);
 }
 
@@ -56,6 +57,9 @@ const unknownValues = [
   { wireType: WireType.Bit64, payload: Array(8).fill(0xff) },
   { wireType: WireType.Bit32, payload: Array(4).fill(0xff) },
   { wireType: WireType.LengthDelimited, payload: [0xff, 0xff] },
+  { wireType: WireType.StartGroup, payload: [] },
+  // A number, a group with a string, and bytes that look like the end of a group.
+  { wireType: WireType.StartGroup, payload: [0x10, 1, 0x0b, 0x0a, 1, 0x78, 0x0c, 0x1a, 1, 0x0c] },
 ];
 
 export const REWRITES = [
