@@ -172,7 +172,7 @@ tls:
   # root, or an intermediate CA alone. Default: none.
   # ca: ./certs/ca.crt
   # --tls-crl, CASHE_TLS_CRL: PEM revocation lists of the CA: certificates in them are rejected on
-  # every port. Default: none.
+  # every port; none gives up the list of the previous start. Default: none.
   # crl: ./certs/ca.crl
   # --tls-identity, CASHE_TLS_IDENTITIES: rules that map the names of certificates to principals,
   # each PRINCIPAL=TYPE:NAME with the type dns, uri or cn; all other certificates are rejected.

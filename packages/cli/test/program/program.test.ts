@@ -122,6 +122,7 @@ describe('serve', () => {
           },
           access: { roles: [], bindings: [], tokens: [] },
           omittedAccess: [],
+          safeguards: { inUse: [], lacking: [] },
           waitForJoin: false,
           zone: '',
           insecure: true,

@@ -8,6 +8,7 @@ import type { HostPort } from '@cashe/frontend/address';
 import type { ClientAuth } from '../net/tls-acceptor.js';
 import type { TrafficLimits } from '../net/traffic-guard.js';
 import type { Fields } from './fields.js';
+import type { Safeguards } from './safeguards.js';
 
 export type { AuditLevel } from './sections/access.js';
 export type { Founder } from './sections/cluster.js';
@@ -79,6 +80,7 @@ export interface NodeOptions extends Fields<'node' | 'listen' | 'cluster' | 'acc
   /** If `access` is not open, its lists that are empty only because no option gives them. */
   readonly omittedAccess: readonly PolicyList[];
   readonly tls: TlsOptions | undefined;
+  readonly safeguards: Safeguards;
   readonly http: HttpOptions;
   readonly redis: RedisOptions;
   readonly raft: RaftOptions;

@@ -26,7 +26,9 @@ import {
   listenAddress,
   ownEntry,
 } from './rules.js';
+import { safeguardsOf } from './safeguards.js';
 import { type OptionKey, type OptionValues, optionKeys, optionSpecs } from './schema.js';
+import { NO_LIST } from './sections/tls.js';
 import type { Given, Source, SpecifiedOptions } from './source.js';
 
 interface Surroundings {
@@ -200,6 +202,7 @@ function nodeOptions(specified: SpecifiedOptions, around: Surroundings): NodeOpt
     dataDir: specified['node.data_dir'] ?? `./data/${id}`,
     settings: givenSettings(specified),
     tls,
+    safeguards: safeguardsOf(specified),
     http: httpOptions(specified, tls),
     redis: {
       ...fieldsOf(specified, 'redis'),
@@ -225,7 +228,8 @@ function tlsOptions(specified: SpecifiedOptions): TlsOptions | undefined {
   if (!hasTls(specified) || certFile === undefined) return undefined;
   if (keyFile === undefined || caFile === undefined) return undefined;
   const clientAuth = specified['tls.client_auth'] ?? 'require';
-  return { ...fieldsOf(specified, 'tls'), certFile, keyFile, caFile, clientAuth };
+  const crlFile = specified['tls.crl'] === NO_LIST ? undefined : specified['tls.crl'];
+  return { ...fieldsOf(specified, 'tls'), certFile, keyFile, caFile, crlFile, clientAuth };
 }
 
 function httpOptions(specified: SpecifiedOptions, tls: TlsOptions | undefined): HttpOptions {

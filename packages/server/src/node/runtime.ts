@@ -2,7 +2,9 @@
 import { type HostConfig, hostConfig, type Logger } from '@cashe/host';
 import { describeFailure } from '../config/failure.js';
 import type { ExitReason, NodeOptions, RunningNode } from '../config/options.js';
+import { lostSafeguardError } from '../config/safeguards.js';
 import type { Relay } from '../wire/relay.js';
+import { AdmissionError } from './bootstrap/admission.js';
 import { existingAdmission } from './bootstrap/admit.js';
 import { leaveCluster, stepsOfMembers } from './leave.js';
 import { NodeServices } from './services.js';
@@ -65,6 +67,8 @@ export class NodeRuntime implements RunningNode {
     try {
       await storage.restoreIdentity(options.keepCluster);
       const admission = existingAdmission(options, storage);
+      const lost = lostSafeguardError(storage.identity()?.safeguards ?? [], options.safeguards);
+      if (lost !== undefined) throw new AdmissionError(`${options.dataDir}: ${lost}`);
       const config = hostConfig({ ...hostSettings(options.raft), ...tuning.host });
       node = new NodeServices(options, log, tuning, { storage, material });
       await node.bind();

@@ -152,6 +152,10 @@ export class Startup {
     storage.onProgress = (done, total) =>
       startProgress.report(0, { step: 'checking its log', done, total });
     const openLog = await storage.log(admission);
+    const safeguards = options.safeguards.inUse;
+    if (safeguards.join() !== (identity.safeguards ?? []).join()) {
+      await storage.amendIdentity({ safeguards });
+    }
     const configuration = this.#configuration(admission, isNewMember);
     await configuration.recordIfSettled();
     const { nodeUid } = storage;

@@ -30,6 +30,7 @@ describe('without any flag', () => {
       },
       access: { roles: [], bindings: [], tokens: [] },
       omittedAccess: [],
+      safeguards: { inUse: [], lacking: ['tls.cert'] },
       waitForJoin: false,
       insecure: false,
       leaveOnExit: false,

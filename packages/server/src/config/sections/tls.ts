@@ -12,6 +12,9 @@ const pemFile = text('a file').refine((name) => !/-----BEGIN|^LS0tLS1CRUdJTi/.te
   error: 'must be the name of a PEM file, not its contents',
 });
 
+/** The value of `tls.crl` that gives up the revocation list. */
+export const NO_LIST = 'none';
+
 const identityRules = listOf(
   'rules',
   text('a rule such as client/shop=dns:shop.example.com'),
@@ -58,7 +61,9 @@ export class TlsSection {
   readonly 'tls.crl': OptionSpec<string> & Field<'crlFile'> = {
     schema: pemFile,
     flag: { name: '--tls-crl', argument: 'FILE' },
-    help: 'PEM revocation lists of the CA: certificates in them are rejected on every port',
+    help:
+      'PEM revocation lists of the CA: certificates in them are rejected on every port; ' +
+      'none gives up the list of the previous start',
     defaultText: 'none',
     example: './certs/ca.crl',
     field: 'crlFile',

@@ -290,8 +290,8 @@ export interface DeclaredTlsOptions {
    */
   readonly ca?: EmbeddedValue<'tls.ca'>;
   /**
-   * `tls.crl`: PEM revocation lists of the CA: certificates in them are rejected on every port.
-   * Default: none.
+   * `tls.crl`: PEM revocation lists of the CA: certificates in them are rejected on every port;
+   * none gives up the list of the previous start. Default: none.
    */
   readonly crl?: EmbeddedValue<'tls.crl'>;
   /**

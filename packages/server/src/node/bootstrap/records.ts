@@ -157,11 +157,18 @@ export interface Identity {
   /** The logs from which `cashe recover --group` continued, on any node. */
   readonly recoveredShards?: LogEnd[] | undefined;
   readonly configured?: Configured | undefined;
+  /** The safeguards that the previous start used. */
+  readonly safeguards?: readonly string[] | undefined;
 }
 
 export function encodeIdentity(identity: Identity): Uint8Array {
-  const { members, recoveredLogs = [], recoveredShards = [] } = identity;
-  const lists = { members: [...members], recoveredLogs, recoveredShards };
+  const { members, recoveredLogs = [], recoveredShards = [], safeguards = [] } = identity;
+  const lists = {
+    members: [...members],
+    recoveredLogs,
+    recoveredShards,
+    safeguards: [...safeguards],
+  };
   const configured = identity.configured ? JSON.stringify(identity.configured) : '';
   return NodeIdentity.encode({ ...identity, ...lists, configured }).finish();
 }

@@ -795,6 +795,8 @@ export interface NodeIdentity {
   recoveredShards: LogEnd[];
   /** The replicated options of the node's previous start, as JSON. Empty if they are unknown. */
   configured: string;
+  /** The keys of the options with which the node's previous start kept clients out, as `tls.cert`. */
+  safeguards: string[];
 }
 
 /** LogEnd is the last entry in a replica's log. */
@@ -7095,7 +7097,15 @@ export const GenesisRecord: MessageFns<GenesisRecord> = {
 };
 
 function createBaseNodeIdentity(): NodeIdentity {
-  return { nodeId: "", replicaId: 0, members: [], recoveredLogs: [], recoveredShards: [], configured: "" };
+  return {
+    nodeId: "",
+    replicaId: 0,
+    members: [],
+    recoveredLogs: [],
+    recoveredShards: [],
+    configured: "",
+    safeguards: [],
+  };
 }
 
 export const NodeIdentity: MessageFns<NodeIdentity> = {
@@ -7117,6 +7127,9 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     }
     if (message.configured !== "") {
       writer.uint32(50).string(message.configured);
+    }
+    for (const v of message.safeguards) {
+      writer.uint32(58).string(v!);
     }
     return writer;
   },
@@ -7182,6 +7195,14 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
             message.configured = reader.string();
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.safeguards.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7218,6 +7239,9 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
         ? object.recovered_shards.map((e: any) => LogEnd.fromJSON(e))
         : [],
       configured: isSet(object.configured) ? globalThis.String(object.configured) : "",
+      safeguards: globalThis.Array.isArray(object?.safeguards)
+        ? object.safeguards.map((e: any) => globalThis.String(e))
+        : [],
     };
   },
 
@@ -7241,6 +7265,9 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     if (message.configured !== "") {
       obj.configured = message.configured;
     }
+    if (message.safeguards?.length) {
+      obj.safeguards = message.safeguards;
+    }
     return obj;
   },
 
@@ -7255,6 +7282,7 @@ export const NodeIdentity: MessageFns<NodeIdentity> = {
     message.recoveredLogs = object.recoveredLogs?.map((e) => LogEnd.fromPartial(e)) || [];
     message.recoveredShards = object.recoveredShards?.map((e) => LogEnd.fromPartial(e)) || [];
     message.configured = object.configured ?? "";
+    message.safeguards = object.safeguards?.map((e) => e) || [];
     return message;
   },
 };
