@@ -10,12 +10,14 @@ export const APP_VERSION: unique symbol = Symbol.for('cashe.appVersion');
 
 /** Texts that stay the same in every release, although they were meant to name one. */
 const PLACEHOLDERS: readonly RegExp[] = [
-  // A variable, a command or a template that nothing has expanded.
-  /[$`]|\{\{|#\{|%\w+%|^<.*>$|^\{\w+\}$|^__\w+__$|\bgit (rev-parse|describe)\b/,
+  // A variable, a command or a template that nothing has expanded, but no percent-encoding.
+  /[$`]|\{\{|#\{|%\w+%(?![\dA-Fa-f]{2})|^<.*>$|^\{\w+\}$|^__\w+__$|\bgit (rev-parse|describe)\b/,
   // The name of a variable in place of its value.
   /^([a-z]+_)*(commit|sha|version|revision)(_[a-z]+)*$/i,
-  // A missing value that was turned into text, or a default that stands for one.
-  /\b(undefined|null)\b|\[object \w+]|^(latest|unknown|none|head|todo|changeme|["'\s]+)$/i,
+  // A missing value that was turned into text. Next to a commit, the word may be a branch's name.
+  /\[object \w+]|^(?!.*[\da-f]{7}).*\bv?(undefined|null)$|^\D*\bv?undefined\b\D*$/i,
+  // A default that stands for a missing value.
+  /^(|unknown|unset|none|head|todo|changeme|placeholder|v?0\.0\.0-development)$|(^|[:@])latest$/i,
 ];
 
 const ADVICE =
@@ -40,7 +42,8 @@ export function versionOf(
         `old code: ${ADVICE}`,
     );
   }
-  if (PLACEHOLDERS.some((pattern) => pattern.test(version))) {
+  const bare = version.replace(/^["'\s]+|["'\s]+$/g, '');
+  if (PLACEHOLDERS.some((pattern) => pattern.test(bare))) {
     throw invalid(
       `${subject} has the version ${quoted(version)}, which is a placeholder, so new code would ` +
         `get the results of old code: ${isOwn ? 'give it a version that you change' : ADVICE}`,

@@ -42,7 +42,9 @@ it.each([
   ...['$(git rev-parse HEAD)', '`git describe`', 'git rev-parse HEAD', '$GIT_SHA', 'v1-${SHA}'],
   ...['{{ .Values.tag }}', '%COMMIT%', '#{Build}', '<commit>', '{version}', '__BUILD__'],
   ...['COMMIT', 'GIT_COMMIT', 'CI_COMMIT_SHA', 'latest', 'unknown', 'HEAD', '""', ' '],
-  ...['undefined', 'shop@undefined', 'null', '[object Promise]'],
+  ...['undefined', 'shop@undefined', 'null', '[object Promise]', 'vundefined', '1.2.3-undefined'],
+  ...['latest\n', ' latest ', '"latest"', "'latest'", 'app:latest', 'placeholder', 'unset'],
+  ...['0.0.0-development', 'shop-undefined-prod', '%DATE%', 'v1-%BUILD%-eu'],
 ])('rejects the placeholder %j', async (version) => {
   await open(undefined, version);
   const rejection = /^INVALID_ARGUMENT.*"user" has the version.*placeholder/;
@@ -55,6 +57,8 @@ it.each([
 it.each([
   ...['3f9c2ab', '1', 'v1.2.3-4-g3f9c2ab-dirty', 'shop@1.2.3+build.5', 'sha-3f9c2ab', 'version_7'],
   ...['sha256:3f9c', '2027-01-09T18:00:00Z', 'latest-3f9c2ab', 'fix/nullable-3f9c2ab', 'test'],
+  ...['fix/null-check-abc1234', 'fix-undefined-user-abc1234', 'abc1234-fix-null', 'null-check-12'],
+  ...['feature%2Fa%2Fb-12', 'caf%C3%A9-12', '0.0.0-development-abc1234', 'abc1234\n'],
 ])('accepts the version %j', async (version) => {
   await open(undefined, version);
   expect(versionOf(cashe, undefined, 'a cache')).toBe(`application ${version}`);
