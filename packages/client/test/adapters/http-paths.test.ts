@@ -73,6 +73,17 @@ describe('the paths of the HTTP cache', () => {
     expect(named.namesRoute(path, path, parameters)).toBe(expected);
   });
 
+  it('name the routes of a request only if they name each, and one has responded', () => {
+    const names = (path: string, ...routes: object[][]) => named.namesRoutes(path, path, routes);
+    expect(names('/items/me', [{ id: 'me' }], [{ id: 'me' }])).toBe(true);
+    expect(names('/items/me', [{}], [{ id: 'me' }])).toBe(false);
+    expect([names('/items/me'), names('/docs/me')]).toEqual([false, true]);
+  });
+
+  it('can have parameters whose names begin alike', () => {
+    expect(isPathList(['/:id/:id2', '/:id2/:id', '/:id/id'])).toBe(true);
+  });
+
   it.each([
     '',
     '*',
@@ -85,6 +96,8 @@ describe('the paths of the HTTP cache', () => {
     '/a//b',
     '/..',
     '/a?b=c',
+    '/:id/:id',
+    '/orgs/:id/users/:id/*',
   ])('cannot have the pattern "%s"', (pattern) => {
     expect([isPathList(['/a']), isPathList(['/a', pattern])]).toEqual([true, false]);
   });

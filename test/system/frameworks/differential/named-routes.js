@@ -16,7 +16,7 @@ import Fastify from 'fastify';
 import Koa from 'koa';
 
 const cashe = await connect(process.env.CASHE_URL, { timeoutMs: 100_000 });
-const paths = ['/users/:id', '/shops/:shop/items/:id', '/tags/:id'];
+const paths = ['/users/:id', '/shops/:shop/items/:id', '/tags/:id', '/passed/:id', '/both/:id'];
 const visitors = new AsyncLocalStorage();
 const own = () => `for ${visitors.getStore()}`;
 const shared = () => 'for all';
@@ -30,6 +30,8 @@ const routes = {
   '/tags/:name': own,
 };
 const urls = ['/users/me', '/users/7', '/shops/mine/items/7', '/shops/é/items/7', '/tags/7'];
+/** The named route passes the first on to a fallback, and shares the second with a private route. */
+const chainedUrls = ['/passed/me', '/both/me'];
 
 async function express(name, options, isInMount) {
   const { default: create } = await import(name);
@@ -42,6 +44,10 @@ async function express(name, options, isInMount) {
     router.get(rest || '/', (_request, response) => response.send(handle()));
     app.use(mount, router);
   }
+  const sendOwn = (_request, response) => response.send(own());
+  if (isInMount) app.use(['/passed', '/both'], cache);
+  app.get('/passed/:id', passOn).use('/passed/:id', sendOwn);
+  app.get('/both/me', passOn).get('/both/:id', sendOwn);
   return app;
 }
 
@@ -49,6 +55,12 @@ async function hono(name, options) {
   const app = new (await import(name)).Hono().use(adapters.honoCache(cashe, options));
   app.use('/users/:id', passOn);
   for (const [route, handle] of Object.entries(routes)) app.get(route, (c) => c.text(handle()));
+  app.get('/passed/:id', passOn).notFound((c) => c.text(own(), 200));
+  app.get('/both/me', async (c, next) => {
+    await next();
+    c.res = c.text(own());
+  });
+  app.get('/both/:id', (c) => c.text(shared()));
   return getRequestListener(app.fetch);
 }
 
@@ -86,7 +98,12 @@ const apps = {
     const router = new Router().get('/users/:id', passOn);
     for (const [route, handle] of Object.entries(routes))
       router.get(route, (context) => Object.assign(context, { body: handle() }));
-    return new Koa().use(adapters.koaCache(cashe, options)).use(router.routes()).callback();
+    const sendOwn = (context) => Object.assign(context, { body: own() });
+    router.get('/passed/:id', passOn);
+    router.get('/both/me', (context, next) => next().then(() => sendOwn(context)));
+    router.get('/both/:id', (context) => Object.assign(context, { body: shared() }));
+    const app = new Koa().use(adapters.koaCache(cashe, options));
+    return app.use(router.routes()).use(sendOwn).callback();
   },
   /** As in Next.js, except that the other routes pass no parameters. */
   fetch(options) {
@@ -108,7 +125,8 @@ for (const [name, start] of Object.entries(apps)) {
   );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const withHits = new Set();
-  for (const url of urls) {
+  const hasNext = !/^(nest|fastify|fetch)/.test(name);
+  for (const url of hasNext ? [...urls, ...chainedUrls] : urls) {
     for (const visitor of 'abc') {
       const target = `http://127.0.0.1:${server.address().port}${url}`;
       const response = await fetch(target, { headers: { 'x-real-ip': visitor } });

@@ -5,13 +5,21 @@
 import type { IncomingMessage } from 'node:http';
 import type { Untyped } from '../../calls/type-helpers.js';
 
-type Request = IncomingMessage & { app?: Untyped; next?: unknown };
+type Request = IncomingMessage & { app?: Untyped; next?: unknown; route?: Untyped };
 
 /** A mount, route or handler that has the request now. */
 interface OpenLayer {
   /** Identifies the router or route that has called the layer. */
   readonly next: unknown;
   readonly params: unknown;
+  /** Only the layer of a route has one. */
+  readonly route: { readonly path: unknown } | undefined;
+}
+
+/** A route that has run, with its own parameters and those of the mounts around it. */
+interface EnteredRoute {
+  readonly path: unknown;
+  readonly parameters: unknown[];
 }
 
 /** The methods of a layer, in Express 5 and in Express 4. */
@@ -21,25 +29,37 @@ const REQUEST_METHODS = ['handleRequest', 'handle_request'];
 const listeners = new WeakMap<object, () => void>();
 /** Outermost first. All requests are followed, because the cache may be inside a mount. */
 const openLayers = new WeakMap<object, OpenLayer[]>();
+const enteredRoutes = new WeakMap<object, EnteredRoute[]>();
 const wrapped = new WeakSet<object>();
 
 /** Calls `onError` if Express passes an error on, to handlers that may respond with 200. */
 export function followLayers(request: Request, params: unknown, onError: () => void): void {
   listeners.set(request, onError);
-  if (!openLayers.has(request)) enter(request, { next: request.next, params });
+  if (!openLayers.has(request))
+    enter(request, { next: request.next, params, route: request.route });
+  // So far, a route with a wildcard has served as middleware.
+  const routes = enteredRoutes.get(request)?.filter(({ path }) => !String(path).includes('*'));
+  enteredRoutes.set(request, routes ?? []);
   // In Express 4, reading `router` throws.
   const layer: unknown = (request.app?._router ?? request.app?.router)?.stack?.[0];
   const prototype = layer && Object.getPrototypeOf(layer);
   if (!prototype || wrapped.has(prototype)) return;
   wrapped.add(prototype);
-  precede(prototype, ERROR_METHODS, (_error, failed) => listeners.get(failed)?.());
-  precede(prototype, REQUEST_METHODS, (entering, _response, next) =>
-    enter(entering, { next, params: assignedParamsOf(entering) }),
+  precede(prototype, ERROR_METHODS, (_layer, _error, failed) => listeners.get(failed)?.());
+  precede(prototype, REQUEST_METHODS, ({ route }, entering, _response, next) =>
+    enter(entering, { next, params: assignedParamsOf(entering), route }),
   );
 }
 
+/** The parameters of each route that has run. Empty if the last one has passed the request on. */
+export function routesOf(request: Request): unknown[][] {
+  const routes = (enteredRoutes.get(request) ?? []).map(({ parameters }) => parameters);
+  if (routes.length > 0 && !openLayers.get(request)?.some(({ route }) => route)) return [];
+  return [...routes, routeParametersOf(request)];
+}
+
 /** The parameters of the current route and of the mounts around it, which `params` lacks. */
-export function routeParametersOf(request: Request): unknown[] {
+function routeParametersOf(request: Request): unknown[] {
   const known = (openLayers.get(request) ?? []).map(({ params }) => params);
   const current = assignedParamsOf(request);
   // Other parameters come from a router whose layers are not followed.
@@ -53,6 +73,9 @@ function enter(request: object, layer: OpenLayer): void {
   if (ended >= 0) layers.length = ended;
   layers.push(layer);
   openLayers.set(request, layers);
+  if (layer.route === undefined) return;
+  const entered = { path: layer.route.path, parameters: layers.map(({ params }) => params) };
+  enteredRoutes.set(request, [...(enteredRoutes.get(request) ?? []), entered]);
 }
 
 /** Skips the getter that watches the handler's reads, and stays until a router assigns `params`. */
@@ -64,7 +87,7 @@ function precede(prototype: Untyped, names: string[], run: (...args: Untyped[]) 
   for (const name of names.filter((one) => one in prototype)) {
     const original = prototype[name];
     prototype[name] = function (...args: unknown[]): unknown {
-      run(...args);
+      run(this, ...args);
       return original.apply(this, args);
     };
   }

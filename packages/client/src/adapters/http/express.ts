@@ -3,7 +3,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Untyped } from '../../calls/type-helpers.js';
 import type { ClientSource } from '../options.js';
 import { markRequests, outsideHandler } from './contexts.js';
-import { followLayers, routeParametersOf } from './express-layers.js';
+import { followLayers, routesOf } from './express-layers.js';
 import {
   type Flow,
   flowOf,
@@ -57,9 +57,10 @@ export function serveExpress<Req extends IncomingMessage>(
       flow.next();
     },
     render(recording) {
-      followLayers(request, params, () => recording.reject('error'));
+      const onError = (): void => recording.reject('error');
+      recording.inputs.during(false, () => followLayers(request, params, onError));
       const isNamed = (): boolean =>
-        cache.paths.namesRoute(originalUrl, routed, routeParametersOf(request));
+        cache.paths.namesRoutes(originalUrl, routed, routesOf(request));
       record(request, response, recording, flow, isNamed);
       flow.render(recording);
     },

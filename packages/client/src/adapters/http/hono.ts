@@ -15,12 +15,16 @@ import { intercept } from './interception.js';
 import { keysOf } from './known-properties.js';
 import { type NodeBindings, watchHead } from './node-messages.js';
 import type { AppCacheOptions, HttpCache } from './options.js';
+import { followHandler, type Handler, responderOf } from './responders.js';
 import { ResponseCache } from './response-cache.js';
 import { type HeaderValues, textOf } from './rules.js';
 
 /** These methods call a function that earlier middleware may have set for this visitor. */
 const INPUT_METHODS = ['render', 'getLayout'];
 const VALIDATION_TARGETS = ['header', 'cookie', 'query', 'param', 'json', 'form'];
+
+/** A handler that matches the request. Its router keeps the pair for all requests. */
+type Match = [Handler, { readonly method: string; readonly path: string }];
 
 /** The part of Hono's context that the cache uses. */
 export interface HonoContext {
@@ -79,10 +83,10 @@ export function honoCache<Context extends HonoContext = Untyped>(
         watchAbort(request, recording);
         watchVariables(context, recording.inputs);
         if (outgoing) watchHead(outgoing, recording);
-        const routeParameters = followRoute(context.req);
+        const routesOf = recording.inputs.during(false, () => followRoutes(context));
         await next();
-        const parameters = recording.inputs.during(false, routeParameters);
-        if (!cache.paths.namesRoute(sent, routed, [parameters])) recording.reject('route');
+        const routes = recording.inputs.during(false, routesOf);
+        if (!cache.paths.namesRoutes(sent, routed, routes)) recording.reject('route');
         if (context.error !== undefined) recording.reject('error');
         if (!context.finalized) return recording.reject('error');
         const made = context.res!;
@@ -119,27 +123,33 @@ function propertiesOfHono(context: HonoContext): ReadonlySet<string> {
 }
 
 /**
- * Returns a function that gives the parameters of the last handler that has run. Hono's `param`
- * reads those of `routeIndex`, which Hono 5 sets back when that handler returns.
+ * Returns a function that gives the parameters of each route up to the one that has responded. A
+ * handler for a wildcard is middleware if it is for all methods, or does not follow the cache.
  */
-function followRoute(request: HonoContext['req']): () => unknown {
-  let index: number = Reflect.get(request, 'routeIndex');
-  let last = index;
-  Object.defineProperty(request, 'routeIndex', {
-    configurable: true,
-    get: (): number => index,
-    set(next: number): void {
-      index = next;
-      last = Math.max(last, next);
-    },
-  });
+function followRoutes(context: HonoContext): () => unknown[][] {
+  const request: Untyped = context.req;
+  const own: number = request.routeIndex;
+  const matches = matchesOf(request);
+  for (const match of matches.slice(own + 1)) followHandler(match as Handler[], 0);
   return () => {
-    const current = index;
-    index = last;
-    const parameters = request.param();
-    index = current;
-    return parameters;
+    const current: number = request.routeIndex;
+    const last = matches.findLastIndex(([handler]) => handler === responderOf(context));
+    const routes = matches.slice(0, last + 1).flatMap(([, { method, path }], at) => {
+      if (at < last && path.endsWith('*') && (method === 'ALL' || at <= own)) return [];
+      // `param` reads the parameters of this handler.
+      request.routeIndex = at;
+      return [[request.param()]];
+    });
+    request.routeIndex = current;
+    return routes;
   };
+}
+
+/** Hono's request has its router's result under a symbol that is not exported. */
+function matchesOf(request: object): Match[] {
+  const symbols = Object.getOwnPropertySymbols(request.constructor.prototype);
+  const result = symbols.map((symbol) => Reflect.get(request, symbol)).find(Array.isArray);
+  return result?.[0].map(([match]: [Match]) => match) ?? [];
 }
 
 /** Hono would otherwise copy the headers of the old response into the new one. */

@@ -8,6 +8,7 @@ import { onKoaError } from './koa-errors.js';
 import { setHeaders, targetOf, watchHead } from './node-messages.js';
 import type { AppCacheOptions, HttpCache } from './options.js';
 import type { Recording } from './recording.js';
+import { followHandler, type Handler, responderOf } from './responders.js';
 import { ResponseCache } from './response-cache.js';
 
 /** The part of Koa's context that the cache uses. */
@@ -21,6 +22,13 @@ export interface KoaContext {
   readonly respond?: boolean | undefined;
   status: number;
   body: unknown;
+}
+
+/** A layer of @koa/router: a route, or middleware if it has no methods. */
+interface Layer {
+  readonly path: unknown;
+  readonly methods: readonly string[];
+  readonly stack: Handler[];
 }
 
 export interface KoaCacheOptions<Context> extends AppCacheOptions<Context> {
@@ -66,10 +74,11 @@ export function koaCache<Context extends KoaContext = Untyped>(
           if (isRunning && isOuterMiddleware(req)) recording.reject('preempted');
           return setHeader.call(res, name, value);
         };
+        recording.inputs.during(false, () => followRoutes(context));
         const result = await next();
         isRunning = false;
-        const parameters = recording.inputs.during(false, () => routeParametersOf(context));
-        if (!cache.paths.namesRoute(...paths, [parameters])) recording.reject('route');
+        const routes = recording.inputs.during(false, () => routesOf(context));
+        if (!cache.paths.namesRoutes(...paths, routes)) recording.reject('route');
         record(context, recording, options.rawJson === true);
         return result;
       },
@@ -84,12 +93,34 @@ export function koaCache<Context extends KoaContext = Untyped>(
   return Object.assign(middleware, cache.methods);
 }
 
-/** In `params`, @koa/router also keeps the parameters of middleware that ran before the route. */
-function routeParametersOf(context: object): unknown {
-  const { _matchedRoute: route, params }: Untyped = context;
-  if (route === undefined) return params;
-  const names = String(route).match(/(?<=:)\w+/g) ?? [];
-  return Object.fromEntries(names.map((name) => [name, params?.[name]]));
+/** A router assigns `router` once it has listed the layers that match, and before it calls them. */
+function followRoutes(context: KoaContext): void {
+  let router: unknown = Reflect.get(context, 'router');
+  const set = (next: unknown): void => {
+    router = next;
+    for (const { stack } of matchedRoutesOf(context)) followHandler(stack, stack.length - 1);
+  };
+  set(router);
+  Object.defineProperty(context, 'router', { configurable: true, get: () => router, set });
+}
+
+function matchedRoutesOf(context: KoaContext): Layer[] {
+  const matched: unknown = Reflect.get(context, 'matched');
+  if (!Array.isArray(matched)) return [];
+  return matched.filter(
+    (layer) => layer?.stack?.[0] && layer.methods?.includes(context.req.method),
+  );
+}
+
+/** The parameters of each route up to the one that has responded. `params` mixes those of all. */
+function routesOf(context: KoaContext): unknown[][] {
+  const routes = matchedRoutesOf(context);
+  const last = routes.findLastIndex(({ stack }) => stack.at(-1) === responderOf(context));
+  const { params }: Untyped = context;
+  return routes.slice(0, last + 1).map(({ path }) => {
+    const names = String(path).match(/(?<=:)\w+/g) ?? [];
+    return [Object.fromEntries(names.map((name) => [name, params?.[name]]))];
+  });
 }
 
 function record(context: KoaContext, recording: Recording, isRaw: boolean): void {

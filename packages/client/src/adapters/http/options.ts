@@ -91,7 +91,11 @@ export function checkedHttpOptions<Req>(
     maxBodyBytes: numberRule('a whole number', (size) => Number.isSafeInteger(size) && size >= 0),
     ...ownRules,
     name: rule('a string', (value) => typeof value === 'string'),
-    paths: rule("an array of paths, such as ['/', '/products/:id', '/docs/*']", isPathList),
+    paths: rule(
+      "an array of paths, such as ['/', '/products/:id', '/docs/*'], " +
+        "none of which repeats a parameter's name",
+      isPathList,
+    ),
   };
   const table = { ...cached, name: 'the HTTP cache', rules };
   const options = checkedOptions(given ?? {}, table);

@@ -5,10 +5,15 @@ import { unescape as decoded } from 'node:querystring';
 const AMBIGUOUS = /\/\/|\/\.\.?(\/|$)|[^!-~]|[\\;#]|%([01]|2[35ef]|3[bf]|5c|7f|(?![\da-f]{2}))/i;
 /** Literal segments and `:name`s, and then `/`, `/*` or nothing. */
 const PATTERN = /^(?=\/)(\/(:\w+|[^/:*?+!(){}[\]]+))*(\/\*?)?$/;
+/** Parameters are compared by name, so one of them would stand for both segments. */
+const REPEATED_NAME = /(:\w+)\/(.*\/)?\1(\/|$)/;
 
 export function isPathList(value: unknown): boolean {
   const isPattern = (one: unknown): boolean =>
-    typeof one === 'string' && PATTERN.test(one) && !AMBIGUOUS.test(encoded(one));
+    typeof one === 'string' &&
+    PATTERN.test(one) &&
+    !REPEATED_NAME.test(one) &&
+    !AMBIGUOUS.test(encoded(one));
   return Array.isArray(value) && value.length > 0 && value.every(isPattern);
 }
 
@@ -46,6 +51,15 @@ export class Paths {
         parameters.some((params) => isSpelled(Object(params)[names[at]!], segment)),
       );
     });
+  }
+
+  /**
+   * Whether every route that has run is named, given the parameters of each. Pass no `routes` if the
+   * last one has passed the request on: only a pattern without parameters then matches.
+   */
+  namesRoutes(sent: string, routed: string, routes: readonly (readonly unknown[])[]): boolean {
+    if (routes.length === 0) return this.namesRoute(sent, routed, []);
+    return routes.every((parameters) => this.namesRoute(sent, routed, parameters));
   }
 }
 

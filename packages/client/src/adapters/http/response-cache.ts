@@ -101,7 +101,7 @@ interface Connected {
 export class ResponseCache<Req extends object> {
   readonly methods: HttpCache;
   /** Adapters leave a request untouched unless it is covered, and store only named routes. */
-  readonly paths: Pick<Paths, 'covers' | 'namesRoute'>;
+  readonly paths: Pick<Paths, 'covers' | 'namesRoute' | 'namesRoutes'>;
   readonly #options: HttpCacheOptions<Req>;
   readonly #handler: object | undefined;
   readonly #credentials: Credentials;
@@ -119,7 +119,9 @@ export class ResponseCache<Req extends object> {
     this.#options = checkedHttpOptions(options, adapter);
     this.#handler = adapter.handler;
     const { ignoreCookies, ignoreHeaders, paths } = this.#options;
-    this.paths = paths ? new Paths(paths) : { covers: () => true, namesRoute: () => true };
+    this.paths = paths
+      ? new Paths(paths)
+      : { covers: () => true, namesRoute: () => true, namesRoutes: () => true };
     this.#credentials = new Credentials(ignoreCookies, ignoreHeaders);
     if (!('then' in source)) this.#connect(source as Cashe);
     const connect = (cashe: Cashe): Connected => this.#connected ?? this.#connect(cashe);
