@@ -98,7 +98,7 @@ export class PendingUnit implements CommandUnit {
   wasSkipped = false;
   /** When the connection last received input before it queued the unit. */
   arrivedMs = 0;
-  /** Set once the unit has been the first of a request. Retries keep the same deadline. */
+  /** Set once the unit has been the first of a request, or by `StuckShards`. Retries keep it. */
   deadline: Deadline | undefined = undefined;
   /** The unit is in a request in flight. */
   isSent = false;

@@ -38,7 +38,7 @@ import { AcrossLimit } from './across-limit.js';
 import { DueReplies } from './due-replies.js';
 import { encodeError, failureText, tooLarge } from './error-replies.js';
 import { Lanes } from './lanes.js';
-import { nextRequest, type Request, shardOf } from './next-request.js';
+import { nextRequest, type Request } from './next-request.js';
 import { type DeferredCommand, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 import {
@@ -48,6 +48,7 @@ import {
   timedOut,
 } from './request-sender.js';
 import { isRejected, RESEND_DELAY_MS, replaceUnsafeErrors, takeResend } from './resends.js';
+import { StuckShards } from './stuck-shards.js';
 
 /** Reads are repeated later if more replies than this would wait for those of other lanes. */
 const WAITING_REPLY_BYTES_MAX = 8 * 1024 * 1024;
@@ -79,6 +80,7 @@ export class Pipeline implements RequestListener {
   #unitsMax = Number.POSITIVE_INFINITY;
   readonly #across = new AcrossLimit();
   #lanes: Lanes | undefined;
+  #stuck: StuckShards | undefined;
   #gatherTimer: NodeJS.Timeout | undefined;
   /**
    * True while replies are being delivered. Other connections whose commands shared the batch may
@@ -270,6 +272,7 @@ export class Pipeline implements RequestListener {
       this.onFailure(request, malformedResult('too many replies'));
       return;
     }
+    if (replies.length > 0) this.#stuck?.recovered(units[0]!, this.#units);
     const admitted = this.#admitted(request, this.#withoutCrossing(request, result));
     if (to === 'shard' && (result.isSilent || result.scriptWrites === 'none')) {
       for (const unit of units) if (unit.mayPublish) this.#leaderPublishCount -= 1;
@@ -300,7 +303,7 @@ export class Pipeline implements RequestListener {
     const { to, units } = request;
     const hasNotRun = failure.outcome === 'notCommitted' && failure.code !== 'ABORTED';
     if (hasNotRun && to === 'shards') {
-      this.onResult(request, { replies: [], missingScripts: [] });
+      this.#sendSeparately(request, failure);
       return;
     }
     // One forbidden write gets the whole request denied. The driver runs its commands one by one,
@@ -317,24 +320,27 @@ export class Pipeline implements RequestListener {
     for (const unit of units) unit.hasFailed = true;
     const errors = units.map((unit) => encodeError(failureText(failure, !unit.isReadOnly)));
     if (failure.code === 'DEADLINE_EXCEEDED' || failure.code === 'UNKNOWN_OUTCOME') {
-      this.#failWaitingBehind(request);
+      this.#failWaitingBehind(request, units);
     }
     this.#end(request, errors, failure.code);
   }
 
-  /**
-   * Fails the units that have waited for the same shards through most of the request's time. With
-   * a deadline of their own, they would get their error after the client has resent its pipeline.
-   */
-  #failWaitingBehind({ deadlineMs, startedMs, units }: RequestSender): void {
-    const owner = this.#owner;
-    const latestMs = owner.port.dispatcher.calls.deadlineClockMs() - (deadlineMs - startedMs) / 2;
-    if (startedMs > latestMs) return;
-    const shards = new Set(units.map((unit) => shardOf(unit, owner)));
-    this.failUnsent(
-      encodeError(failureText(timedOut, false)),
-      (unit) => unit.arrivedMs <= latestMs && shards.has(shardOf(unit, owner)),
-    );
+  #failWaitingBehind({ startedMs }: RequestSender, failed: readonly PendingUnit[]): void {
+    this.#stuck ??= new StuckShards(this.#owner);
+    const late = this.#stuck.timedOut(failed, startedMs, this.#units);
+    if (late.size === 0) return;
+    this.failUnsent(encodeError(failureText(timedOut, false)), (unit) => late.has(unit));
+  }
+
+  /** A request to several shards has not run. Those of its shards that are up get another try. */
+  #sendSeparately(request: RequestSender, { code }: CallFailure): void {
+    const { units } = request;
+    this.#across.ended(units.length, 0);
+    units[0]!.wasSkipped = true;
+    for (const unit of units) unit.isSent = false;
+    units[0]!.deadline = undefined;
+    if (code === 'DEADLINE_EXCEEDED') this.#failWaitingBehind(request, []);
+    this.#end(request, [], code);
   }
 
   #resend(request: RequestSender, failure: CallFailure): void {

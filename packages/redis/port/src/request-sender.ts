@@ -118,7 +118,7 @@ export class RequestSender implements Caller, Request {
     const first = units[0]!;
     this.#database = first.database;
     this.#isRepeated = first.deadline !== undefined;
-    first.deadline ??= deadlineFor(first, owner.port);
+    first.deadline ??= deadlineFor(first, owner.port, realClock.nowMs());
     this.deadlineMs = first.deadline.endMs;
     this.startedMs = first.deadline.startedMs;
   }
@@ -519,9 +519,12 @@ function isReadOnly(unit: PendingUnit): boolean {
   return unit.isReadOnly;
 }
 
-function deadlineFor({ bytes, hasLongDeadline }: PendingUnit, { portLimits }: PortState): Deadline {
+export function deadlineFor(
+  { bytes, hasLongDeadline }: PendingUnit,
+  { portLimits }: PortState,
+  startedMs: number,
+): Deadline {
   const timeoutMs = hasLongDeadline ? portLimits.callDeadlineMsMax : portLimits.callDeadlineMs;
-  const startedMs = realClock.nowMs();
   return { startedMs, endMs: startedMs + timeoutMs + transferMs(bytes) };
 }
 
