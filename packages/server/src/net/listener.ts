@@ -11,6 +11,7 @@ import { type FileShare, fileShare } from './file-share.js';
 import { type ConnectionOptions, GrpcConnections } from './grpc-connections.js';
 import { hasOverlappingListener } from './port-probe.js';
 import { quietly } from './quietly.js';
+import type { SilentConnections } from './silent-connections.js';
 import type { ThreadedPort } from './threads/threaded-port.js';
 
 interface BindOptions {
@@ -22,6 +23,8 @@ interface BindOptions {
   readonly connectionsMax: number;
   /** Each connection also takes a file from this share, which other ports may use too. */
   readonly files?: FileShare | undefined;
+  /** If set, a connection over a limit displaces one of these. Not for a port on I/O threads. */
+  readonly silent?: SilentConnections | undefined;
   /**
    * Called with the lower of the two limits when connections are rejected, at most once every 10 s
    * per listen address.
@@ -56,9 +59,9 @@ const freePortAttemptsMax = 8;
  */
 export async function listen(options: ListenOptions): Promise<ListeningPort> {
   const connections = new GrpcConnections(options);
-  const { addresses, files, limits, onRefused } = options;
+  const { addresses, files, limits, onRefused, silent } = options;
   const { connectionsMax } = limits;
-  const bound = await bindAll({ addresses, connectionsMax, files, onRefused }, (socket) =>
+  const bound = await bindAll({ addresses, connectionsMax, files, onRefused, silent }, (socket) =>
     connections.accept(socket),
   );
   return {
@@ -118,17 +121,22 @@ function bindOne(
 ): Promise<NetServer> {
   const address = formatAddress(host, port);
   return new Promise((resolve, reject) => {
-    const { connectionsMax, files } = options;
+    const { connectionsMax, files, silent } = options;
     const lowerMax = Math.min(connectionsMax, files?.connectionsMax ?? connectionsMax);
     const onRefused = quietly(() => options.onRefused(address, lowerMax));
     const places = fileShare(connectionsMax);
     const isThreaded = typeof accept !== 'function';
     const socket = createServer({ noDelay: true, pauseOnConnect: isThreaded }, (connection) => {
       // The client is not authenticated yet, so the quota is per remote address.
-      const release = takeBoth(places, files, originOfSocket(connection));
+      const origin = originOfSocket(connection);
+      let release = takeBoth(places, files, origin);
+      if (release === undefined && silent?.closeOldest()) {
+        onRefused();
+        release = takeBoth(places, files, origin);
+      }
       if (release !== undefined) {
         if (isThreaded) accept.adopt(connection, release);
-        else accept(connection.once('close', release));
+        else accept(connection.once('close', silent?.add(connection, release) ?? release));
       } else {
         connection.on('error', () => undefined); // The connection is being dropped anyway.
         options.reject?.(connection);
@@ -136,7 +144,7 @@ function bindOne(
         onRefused();
       }
     });
-    socket.maxConnections = connectionsMax;
+    socket.maxConnections = connectionsMax + (silent ? 1 : 0);
     socket.on('drop', () => {
       options.reject?.(undefined);
       onRefused();

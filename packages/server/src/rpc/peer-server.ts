@@ -10,6 +10,7 @@ import { type ListeningPort, listen } from '../net/listener.js';
 import { quietly } from '../net/quietly.js';
 import { RejectionLog } from '../net/rejections.js';
 import type { RpcStream } from '../net/rpc-stream.js';
+import { SilentConnections } from '../net/silent-connections.js';
 import { raftPortText } from '../net/tls-acceptor.js';
 import { TrafficGuard, type TrafficRejection } from '../net/traffic-guard.js';
 import type { TransportOptions } from './options.js';
@@ -60,6 +61,8 @@ export class PeerServer {
       limits: { ...limits, connectionAgeMs: limits.connectionAgeMs * PEER_AGE_FACTOR },
       addresses,
       files,
+      // A peer speaks at once, so leaked connections must not keep it out.
+      silent: new SilentConnections(),
       windowBytes,
       // This only frees the streams of vanished peers. The dialing node detects a broken connection
       // sooner, and knows whether the silence is an announced pause.

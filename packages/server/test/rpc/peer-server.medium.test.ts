@@ -1,6 +1,7 @@
 // Tests the peer port's HTTP/2 window, its connection limit, and that it closes on time.
 import { once } from 'node:events';
 import { type ClientHttp2Session, connect } from 'node:http2';
+import { connect as connectTcp } from 'node:net';
 import { status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { TestNodes, until } from './support/nodes.js';
@@ -71,6 +72,26 @@ describe('the peer port', () => {
     stream.end(Buffer.from(bytes));
     const [trailers] = await once(stream.resume(), 'trailers');
     expect(trailers['grpc-status']).toBe(String(code));
+  });
+
+  it('lets a peer displace the oldest connection that has sent nothing', async () => {
+    const node = await nodes.start(1, { limits: { connectionsMax: 3 } });
+    const peer = async () => {
+      const opened = session(node.port);
+      await new Promise((resolve) => opened.once('remoteSettings', resolve).once('close', resolve));
+      return opened;
+    };
+    const leak = async () => {
+      const socket = connectTcp(node.port, '127.0.0.1').on('error', () => undefined);
+      await once(socket.resume(), 'connect');
+      return socket;
+    };
+    const [first, older, newer, second] = [await peer(), await leak(), await leak(), await peer()];
+    expect(second.destroyed).toBe(false);
+    await until(() => older.destroyed, 'the older leak to be closed');
+    expect(newer.destroyed).toBe(false);
+    const peers = [first, second, await peer(), await peer()];
+    expect(peers.map(({ destroyed }) => destroyed)).toEqual([false, false, false, true]);
   });
 
   it('rejects connections above the limit and logs it once', async () => {
