@@ -12,7 +12,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { Socket } from 'node:net';
-import { tmpdir } from 'node:os';
+import { constants as os, tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { freePorts } from '@cashe/bench';
@@ -80,4 +80,21 @@ it.each([
     ]);
   }
   expect([await exited, read('marker')]).toEqual([[1, null], 'exiting']);
+});
+
+it.each([
+  ['SIGUSR2', { message: 'stopping at once: a signal was received', signal: 'SIGUSR2' }, true],
+  ['SIGTERM', { level: 'info', by: 'SIGTERM' }, false],
+] as const)('logs %s at the level error', async (signal, line, fails) => {
+  const logging = { file: at('node.log'), level: 'error' };
+  writeFileSync(at('node.json'), JSON.stringify({ logging }));
+  const [client, raft] = await freePorts(2);
+  const flags = [`--listenaddr=127.0.0.1:${client}`, `--raftaddr=127.0.0.1:${raft}`];
+  flags.push(`--config=${at('node.json')}`, `--data-dir=${at('data')}`);
+  child = spawn(process.execPath, [casheCommand, ...flags], { stdio: 'ignore' });
+  const exited = once(child, 'exit');
+  await until(() => existsSync(at('data')), 'the start');
+  child.kill(signal);
+  expect(await exited).toEqual([fails ? 128 + os.signals[signal] : 0, null]);
+  expect(JSON.parse(read('node.log').split('\n')[0]!)).toMatchObject(line);
 });

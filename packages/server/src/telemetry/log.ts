@@ -40,6 +40,8 @@ export interface NodeLogger extends Logger {
   readonly audit: AuditSink;
   /** Sets the minimum level that is logged. */
   setLogLevel(level: LogLevel): void;
+  /** Writes an `info` line to the main log, whatever its level. */
+  always: Logger['info'];
   /** Flushes the files, waiting at most a second. Nothing may be logged afterwards. */
   close(): Promise<void>;
   /** Writes the files' queued lines before it returns. It is for a process that is exiting. */
@@ -80,6 +82,8 @@ export function createLogger(options: LoggerOptions): NodeLogger {
   const audit = winstonOf(options, 'info');
   const lastResort = streamTransport(options);
   if ((options.auditFile ?? options.file ?? STREAM) === STREAM) audit.add(lastResort);
+  const unfiltered = winstonOf(options, 'info');
+  if ((options.file ?? STREAM) === STREAM) unfiltered.add(streamTransport(options));
   const logger = {
     error: lineTo(winston, 'error'),
     warn: lineTo(winston, 'warn'),
@@ -100,10 +104,12 @@ export function createLogger(options: LoggerOptions): NodeLogger {
       ...(level !== undefined && { level }),
     });
     if (option !== 'access.audit_file') winston.add(transport);
+    if (option === 'logging.file') unfiltered.add(new transports.Stream({ stream: file }));
     // A full disk must not stop the node or its logging: fall back to standard error.
     file.once('error', (cause: Error) => {
       if (option !== 'access.audit_file') winston.remove(transport);
       if (isAudits) audit.remove(audited).add(lastResort);
+      if (option === 'logging.file') unfiltered.clear().add(streamTransport(options));
       lostMain ||= path === options.file;
       if (lostMain) stream.level = winston.level;
       logger.error('a log file cannot be written any more', { file: path, error: cause });
@@ -112,6 +118,7 @@ export function createLogger(options: LoggerOptions): NodeLogger {
   return {
     ...logger,
     audit: (level, message, fields) => void audit.log({ level, message, fields }),
+    always: lineTo(unfiltered, 'info'),
     setLogLevel: (level) => {
       if (lostMain) stream.level = level;
       winston.level = level;

@@ -100,8 +100,9 @@ describe('a level that is changed', () => {
       log.debug('now');
       log.setLogLevel('error');
       log.warn('no more');
+      log.always('stopping');
     });
-    expect(lines.map((line) => JSON.parse(line).message)).toEqual(['now']);
+    expect(lines.map((line) => JSON.parse(line).message)).toEqual(['now', 'stopping']);
   });
 });
 

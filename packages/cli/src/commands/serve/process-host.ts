@@ -1,7 +1,26 @@
 import { execFile } from 'node:child_process';
+import { constants } from 'node:os';
 import { performance } from 'node:perf_hooks';
 import type { Logger } from '@cashe/host';
 import type { ServeHost } from './serve.js';
+
+/**
+ * The signals that end a process by default, besides SIGTERM and SIGINT. Those that report a fault,
+ * such as SIGSEGV and SIGABRT, cannot wait for the event loop, and V8's profiler needs SIGPROF.
+ */
+const FATAL_SIGNALS = [
+  'SIGHUP',
+  'SIGQUIT',
+  'SIGUSR2',
+  'SIGALRM',
+  'SIGVTALRM',
+  'SIGXCPU',
+  'SIGPOLL',
+  'SIGPWR',
+  'SIGSTKFLT',
+] as const;
+/** Shells report a process that a signal has ended with this plus the signal's number. */
+const SIGNAL_EXIT_BASE = 128;
 
 /**
  * Ends `systemctl start` of a unit with `Type=notify`. Node.js cannot send the datagram itself. A
@@ -22,6 +41,15 @@ export function processHost(): ServeHost {
     onSignal: (handle) => {
       process.on('SIGTERM', handle);
       process.on('SIGINT', handle);
+    },
+    onFatalSignal: (handle) => {
+      for (const signal of FATAL_SIGNALS.filter((name) => name in constants.signals)) {
+        process.on(signal, () => {
+          // Another listener, such as that of `--heapsnapshot-signal`, gives the signal its meaning.
+          if (process.listenerCount(signal) > 1) return;
+          handle(signal, SIGNAL_EXIT_BASE + constants.signals[signal]);
+        });
+      }
     },
     onLauncherGone: (handle) => {
       if (process.channel) process.once('disconnect', handle);

@@ -15,9 +15,16 @@ import {
 
 export type StartNode = (options: NodeOptions, logger: Logger) => Promise<RunningNode>;
 
+export interface ServeLogger extends Logger {
+  /** Logs at any log level. */
+  always: Logger['info'];
+}
+
 export interface ServeHost {
   /** Registers a handler for SIGTERM and SIGINT. */
   onSignal(handle: (signal: string) => void): void;
+  /** Registers a handler for the other signals that would end the process. */
+  onFatalSignal(handle: (signal: string, exitCode: number) => void): void;
   /**
    * Calls `handle` when the IPC channel to the parent process, such as `cashe dev`, closes. Never
    * calls it if there is no such channel.
@@ -49,7 +56,7 @@ type Started =
 export async function serve(
   loaded: Loaded,
   startNode: StartNode,
-  logger: Logger,
+  logger: ServeLogger,
   host: ServeHost,
 ): Promise<number> {
   const crash = (error: unknown): number => {
@@ -59,13 +66,17 @@ export async function serve(
     return 1;
   };
   host.onUncaught(crash);
+  host.onFatalSignal((signal, exitCode) => {
+    logger.error('stopping at once: a signal was received', { signal });
+    host.exit(exitCode);
+  });
   return run(loaded, startNode, logger, host).catch(crash);
 }
 
 async function run(
   loaded: Loaded,
   startNode: StartNode,
-  logger: Logger,
+  logger: ServeLogger,
   host: ServeHost,
 ): Promise<number> {
   const { options } = loaded;
@@ -86,8 +97,11 @@ async function run(
   const { node } = start;
   const ended = node.closed.then((reason): Ended => ({ kind: 'ended', reason }));
   const first = await Promise.race([ended, stopRequest]);
-  if (first.kind === 'ended') return endCode(first.reason);
-  logger.info('stopping', { by: first.by, drainMs: options.drainMs });
+  if (first.kind === 'ended') {
+    if (first.reason.kind === 'removed') logger.always('stopping', { by: 'removal' });
+    return endCode(first.reason);
+  }
+  logger.always('stopping', { by: first.by, drainMs: options.drainMs });
   return stopWithin(node, options, ended, logger, host);
 }
 
@@ -114,12 +128,12 @@ async function startOrStop(
   starting: Promise<Started>,
   stopRequest: Promise<StopRequest>,
   options: NodeOptions,
-  logger: Logger,
+  logger: ServeLogger,
   host: ServeHost,
 ): Promise<Started | Late> {
   const first = await Promise.race([starting, stopRequest]);
   if (first.kind !== 'asked') return first;
-  logger.info('shutdown requested during startup', { by: first.by });
+  logger.always('shutdown requested during startup', { by: first.by });
   return within(starting, options.drainMs, host);
 }
 
@@ -134,7 +148,7 @@ async function stopWithin(
   node: RunningNode,
   options: NodeOptions,
   ended: Promise<Ended>,
-  logger: Logger,
+  logger: ServeLogger,
   host: ServeHost,
 ): Promise<number> {
   const stopping = node.stop().then(() => ended);

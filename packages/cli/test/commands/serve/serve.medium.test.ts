@@ -19,6 +19,7 @@ class FakeHost implements ServeHost {
   onSignal(handle: (name: string) => void): void {
     this.signal = handle;
   }
+  onFatalSignal(): void {}
   onLauncherGone(handle: () => void): void {
     this.launcherGone = handle;
   }
@@ -88,7 +89,7 @@ function served(
   const code = serve(
     { ...resolveConfig(flags), warnings },
     start ?? (async () => node),
-    logger,
+    { ...logger, always: logger.info },
     host,
   );
   return { host, node, logger, code };
