@@ -18,8 +18,8 @@ export class StuckShards {
   }
 
   /**
-   * Starts the deadlines of the units that wait for the shards of `failed`, or for any that is down.
-   * Returns those that have used half of their time: they would probably end with an unknown outcome.
+   * Starts the deadlines of the units that wait for the shards of `failed`, or one that is down.
+   * Returns those that have used half of their time: their outcome would probably be unknown.
    */
   timedOut(
     failed: readonly PendingUnit[],

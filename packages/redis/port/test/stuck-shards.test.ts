@@ -40,7 +40,7 @@ function start() {
   return { ...one, down, send, pass };
 }
 
-it('replies to every command within the deadline from its arrival, if all shards are down', async () => {
+it('counts every deadline from the arrival, if all shards are down', async () => {
   const burst = fc.tuple(fc.array(fc.integer({ min: 1, max: 3 }), { maxLength: 6 }), fc.nat(30));
   const check = async (bursts) => {
     const { down, send, pass, written } = start();

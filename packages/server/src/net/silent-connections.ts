@@ -1,6 +1,6 @@
 import type { Socket } from 'node:net';
 
-/** The connections of a port that have not sent a byte. A new one may take the oldest one's place. */
+/** The connections of a port that have not sent a byte. A new one may displace the oldest. */
 export class SilentConnections {
   /** In order of arrival, with the function that frees each one's place. */
   readonly #places = new Map<Socket, () => void>();

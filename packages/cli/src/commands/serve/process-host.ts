@@ -45,7 +45,7 @@ export function processHost(): ServeHost {
     onFatalSignal: (handle) => {
       for (const signal of FATAL_SIGNALS.filter((name) => name in constants.signals)) {
         process.on(signal, () => {
-          // Another listener, such as that of `--heapsnapshot-signal`, gives the signal its meaning.
+          // Another listener, such as that of `--heapsnapshot-signal`, has a use for the signal.
           if (process.listenerCount(signal) > 1) return;
           handle(signal, SIGNAL_EXIT_BASE + constants.signals[signal]);
         });
