@@ -30,7 +30,7 @@ const routes = {
   '/tags/:name': own,
 };
 const urls = ['/users/me', '/users/7', '/shops/mine/items/7', '/shops/é/items/7', '/tags/7'];
-/** The named route passes the first on to a fallback, and shares the second with a private route. */
+/** The named route passes the first on. For the second, a private route runs too. */
 const chainedUrls = ['/passed/me', '/both/me'];
 
 async function express(name, options, isInMount) {

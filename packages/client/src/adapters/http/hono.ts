@@ -147,7 +147,8 @@ function followRoutes(context: HonoContext): () => unknown[][] {
 
 /** Hono's request has its router's result under a symbol that is not exported. */
 function matchesOf(request: object): Match[] {
-  const symbols = Object.getOwnPropertySymbols(request.constructor.prototype);
+  const keys = Reflect.ownKeys(request.constructor.prototype);
+  const symbols = keys.filter((key) => typeof key === 'symbol');
   const result = symbols.map((symbol) => Reflect.get(request, symbol)).find(Array.isArray);
   return result?.[0].map(([match]: [Match]) => match) ?? [];
 }

@@ -54,8 +54,8 @@ export class Paths {
   }
 
   /**
-   * Whether every route that has run is named, given the parameters of each. Pass no `routes` if the
-   * last one has passed the request on: only a pattern without parameters then matches.
+   * Whether every route that has run is named, given the parameters of each. Pass no `routes` if
+   * the last one has passed the request on: only a pattern without parameters then matches.
    */
   namesRoutes(sent: string, routed: string, routes: readonly (readonly unknown[])[]): boolean {
     if (routes.length === 0) return this.namesRoute(sent, routed, []);
