@@ -27,18 +27,19 @@ jobs:
           - ${{ github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' }}
         part:
           - quick
-          - heavy 1/2
-          - heavy 2/2
-          - containers
+          - seeds
           - medium
           - slow 1/3
           - slow 2/3
           - slow 3/3
           - threads
           - soak
+          - mutants
+          - containers
         exclude:
-          - { all: false, part: heavy 1/2 }
-          - { all: false, part: heavy 2/2 }
+          - { all: false, part: threads }
+          - { all: false, part: soak }
+          - { all: false, part: mutants }
           - { all: false, part: containers }
     runs-on: ubuntu-24.04
     timeout-minutes: 120

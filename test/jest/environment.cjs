@@ -84,6 +84,8 @@ module.exports = class {
     const cpuMs = this.#cpu.ownMs;
     if (cpuMs <= quickCpuMsMax || suiteOf(this.#file) !== 'quick') return;
     const seconds = (cpuMs / 1_000).toFixed(1);
-    process.stderr.write(`${this.#file}: ${seconds} s of CPU time; should it be a medium test?\n`);
+    process.stderr.write(
+      `${this.#file}: ${seconds} s of CPU time; update its time in cpu-times.txt\n`,
+    );
   }
 };

@@ -1,11 +1,17 @@
-// Keeps the test files of the suites that TEST_SUITES lists, as far as TEST_HEAVY allows.
+// Keeps the test files of the suites that TEST_SUITES lists. With TEST_DRAW, it keeps only those
+// that the gate chooses for that number.
 const { join, relative } = require('node:path');
-const { filesOf, withHeavy } = require('./suites.cjs');
+const { gateOf } = require('./gate.cjs');
+const { filesOf } = require('./suites.cjs');
 
 const root = join(__dirname, '../..');
 
 module.exports = async (paths) => {
-  const files = paths.map((path) => relative(root, path));
-  const kept = withHeavy(process.env.TEST_HEAVY, filesOf(process.env.TEST_SUITES, files));
+  const { TEST_SUITES, TEST_DRAW } = process.env;
+  const files = filesOf(
+    TEST_SUITES,
+    paths.map((path) => relative(root, path)),
+  );
+  const kept = TEST_DRAW ? gateOf(TEST_DRAW, files) : files;
   return { filtered: kept.map((file) => join(root, file)) };
 };

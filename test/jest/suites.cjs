@@ -1,35 +1,35 @@
-// A test file's name decides its suite. docs/contributing/tests.md describes the suites.
+// A test file's committed CPU time decides its suite. docs/contributing/tests.md describes them.
+const { cpuSeconds } = require('./cpu-times.cjs');
 
 /**
- * Each suite's timeout for a test or a hook. Only a hung test should reach it, so it is several
- * times what the suite's slowest test takes on an overloaded machine.
+ * The timeout is for a test or a hook. Only a hung test should reach it, so it is several times
+ * what the suite's slowest test takes on an overloaded machine.
  */
-const timeoutMinutes = { quick: 3, medium: 10, long: 15, system: 15 };
-const suites = Object.keys(timeoutMinutes);
+const suites = {
+  quick: { cpuSecondsMax: 2.5, timeoutMinutes: 3 },
+  medium: { cpuSecondsMax: 4, timeoutMinutes: 10 },
+  long: { cpuSecondsMax: Infinity, timeoutMinutes: 15 },
+  system: { timeoutMinutes: 15 },
+};
 
-/** `file` is relative to the repository's root. */
+/** `file` is relative to the repository's root. A new file counts as free, so CI always runs it. */
+const cpuSecondsOf = (file) => cpuSeconds.get(file) ?? 0;
+
 function suiteOf(file) {
   if (file.includes('/system/')) return 'system';
-  return /\.(medium|long)\.test\.ts$/.exec(file)?.[1] ?? 'quick';
+  return Object.keys(suites).find((name) => cpuSecondsOf(file) <= suites[name].cpuSecondsMax);
 }
 
-const timeoutMsOf = (file) => timeoutMinutes[suiteOf(file)] * 60_000;
+const timeoutMsOf = (file) => suites[suiteOf(file)].timeoutMinutes * 60_000;
 
 /** Returns the files that belong to the suites of a comma-separated list. */
 function filesOf(list, files) {
   const wanted = list.split(',');
-  const unknown = wanted.find((name) => !suites.includes(name));
+  const unknown = wanted.find((name) => !Object.hasOwn(suites, name));
   if (unknown !== undefined) {
-    throw new Error(`there is no test suite "${unknown}": use ${suites.join(', ')}`);
+    throw new Error(`there is no test suite "${unknown}": use ${Object.keys(suites).join(', ')}`);
   }
   return files.filter((file) => wanted.includes(suiteOf(file)));
 }
 
-/** `choice` is `only` or `none` of the heavy files, or undefined for all files. */
-function withHeavy(choice, files) {
-  if (choice === undefined) return files;
-  if (choice !== 'only' && choice !== 'none') throw new Error('TEST_HEAVY must be only or none');
-  return files.filter((file) => file.includes('.heavy.') === (choice === 'only'));
-}
-
-module.exports = { filesOf, suiteOf, timeoutMsOf, withHeavy };
+module.exports = { cpuSecondsOf, filesOf, suiteOf, timeoutMsOf };

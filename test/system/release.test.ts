@@ -40,7 +40,7 @@ async function commitChangelog(text: string): Promise<void> {
   await project.run('git', ...identity, 'commit', '--no-gpg-sign', '-m', text);
 }
 
-/** Its entry points are empty, because packaging.long.test.ts packs and checks the real files. */
+/** Its entry points are empty, because packaging.test.ts packs and checks the real files. */
 function addPackage(folder: string): void {
   const manifest = readFileSync(join(repository, folder, 'package.json'), 'utf8');
   const { exports, bin } = JSON.parse(manifest);

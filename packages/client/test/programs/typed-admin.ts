@@ -1,4 +1,4 @@
-// Compiled, but never run, by command-types.medium.test.ts.
+// Compiled, but never run, by command-types.test.ts.
 import { type Admin, Eviction } from '@cashe/client';
 import type { Member, MemberRoleName } from '@cashe/client/admin';
 

@@ -1,4 +1,4 @@
-// Compiled, but never run, by command-types.medium.test.ts.
+// Compiled, but never run, by command-types.test.ts.
 import { type Cashe, type CommandReply, type Commands, richJsonCodec } from '@cashe/client';
 
 interface User {

@@ -1,4 +1,4 @@
-// Compiled, but never run, by command-types.medium.test.ts.
+// Compiled, but never run, by command-types.test.ts.
 import type { CasheGrpcError, GrpcClient, SetRequest } from '@cashe/client/grpc';
 
 declare const { kv, hashes, lists, locks, sortedSets, streams }: GrpcClient;

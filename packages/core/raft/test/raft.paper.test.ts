@@ -10,8 +10,8 @@
 //   thesis 3.10 (leadership transfer)          transfer.test.ts
 //   thesis 4.2.3, 6.2, 9.6 (elections)         election.test.ts
 //   thesis 10.2.1 (disk in parallel)           ready.test.ts
-//   Figure 3 (safety properties)               raft.random.long.test.ts
-//   Figures 7 and 8, whole scenarios           raft.transcripts.long.test.ts
+//   Figure 3 (safety properties)               raft.random.test.ts
+//   Figures 7 and 8, whole scenarios           raft.transcripts.test.ts
 import { describe, expect, it } from '@jest/globals';
 import {
   configuration,

@@ -1,4 +1,4 @@
-// Two instances on the in-memory cluster. test/system/keyv.heavy.test.ts runs the real frameworks.
+// Two instances on the in-memory cluster. test/system/keyv.test.ts runs the real frameworks.
 import { TestCluster } from '@cashe/testing';
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
 import { stopRealTime } from '../../testing/test/support/real-time.js';

@@ -1,4 +1,4 @@
-// Runs the API contract against the in-memory cluster. contract.long.test.ts runs the same cases
+// Runs the API contract against the in-memory cluster. contract-real-nodes.test.ts runs the same cases
 // against real nodes.
 import { TestCluster } from '../src/index.js';
 import { describeContract } from './support/contract.js';

@@ -1,4 +1,4 @@
-// The Node.js clients of ../../redis-cluster.heavy.test.ts, which describes a round.
+// The Node.js clients of ../../redis-cluster.test.ts, which describes a round.
 import { createInterface } from 'node:readline';
 import { Cluster } from 'ioredis';
 import { createCluster } from 'redis';

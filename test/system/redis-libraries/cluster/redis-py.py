@@ -1,4 +1,4 @@
-# The Python client of ../../redis-cluster.heavy.test.ts, which describes a round.
+# The Python client of ../../redis-cluster.test.ts, which describes a round.
 import logging
 import sys
 

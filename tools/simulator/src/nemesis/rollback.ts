@@ -4,7 +4,7 @@
  *
  * Raft can survive a rollback only if a peer still has what was lost. The copy is therefore
  * restored only when every other voter has the node's whole log, so the run must pass whatever
- * other faults occur. rollback.medium.test.ts covers rollbacks that destroy one of only two
+ * other faults occur. rollback.test.ts covers rollbacks that destroy one of only two
  * copies of an entry.
  */
 import type { RaftStatus } from '@cashe/raft';

@@ -242,7 +242,7 @@ export class SettingRules {
       help: 'time to live of entries that are set without one; 0 or none: they do not expire',
     },
   };
-  // The default is the measured overhead per entry. `store/test/engine/memory.long.test.ts`
+  // The default is the measured overhead per entry. `store/test/engine/memory.test.ts`
   // compares it with actual memory use.
   readonly entryBytes: NumberRule<'cache.entry_bytes'> = {
     key: 'cache.entry_bytes',

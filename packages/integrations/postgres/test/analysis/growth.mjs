@@ -1,4 +1,4 @@
-// Run by growth.long.test.ts in a small heap. Prints what each query on standard input depends on.
+// Run by growth.test.ts in a small heap. Prints what each query on standard input depends on.
 import { json } from 'node:stream/consumers';
 import pg from 'pg';
 import { Analyzer } from '../../dist/analysis/analyzer.js';

@@ -1,5 +1,5 @@
 // Tests the faults of the simulated clock, network and disk, and the durable state check. Whole
-// runs are in seeds.long.test.ts.
+// runs are in seeds.test.ts.
 
 import type { PeerMessage } from '@cashe/host';
 import type { RaftStatus } from '@cashe/raft';

@@ -370,7 +370,7 @@ describe('the other import rules', () => {
 });
 
 describe('brokenImports', () => {
-  const test = 'packages/core/raft/test/a.heavy.long.test.ts';
+  const test = 'packages/core/raft/test/a.random.test.ts';
   const unlisted = new Map([
     ['packages/core/raft/src/generated.ts', 'export const generated = 1;'],
     ['packages/core/raft/test/data.json', '{}'],

@@ -1,7 +1,7 @@
 // Sends 4,000 fuzzed inputs, from a random seed that is printed, to every port of a cluster. Each
 // must get a typed error or a closed connection. No node may exit, log an error or leak memory or
 // sockets, another client's reads and writes must stay linearizable, and all nodes must end in the
-// same state. The TLS variant is packages/server/test/abuse/fuzz-tls.long.test.ts.
+// same state. The TLS variant is packages/server/test/abuse/fuzz-tls.test.ts.
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

@@ -1,5 +1,5 @@
 // Runs a copy of `.ci/run` in which one script stands in for every program that installs or tests.
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -20,7 +20,7 @@ case $call in
   'node -p'*) echo $major; exit ;;
   dpkg*) exit 1 ;;
 esac
-echo "$major $call" >>"$HOME/calls"
+echo "$major $call\${TEST_DRAW:+ drawn by $TEST_DRAW}" >>"$HOME/calls"
 case $call in
   $FAILING) exit 1 ;;
   micromamba*nodejs=*) mkdir -p "$5/bin" && cp "$0" "$5/bin/node" ;;
@@ -29,9 +29,21 @@ case $call in
 esac
 case $call in
   *bundle-command*) echo bundle.mjs ;;
-  *changed.mjs*) printf 'quick medium slow\\na.test.ts b.test.ts\\n' ;;
   *) printf 'any bytes: \\0\n1 passed, 0 failed\n' ;;
 esac`;
+
+const git = (...args: string[]) =>
+  execFileSync('git', ['-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args], {
+    cwd: home,
+    stdio: 'pipe',
+  });
+
+function commit(file: string): void {
+  mkdirSync(dirname(join(home, file)), { recursive: true });
+  writeFileSync(join(home, file), '');
+  git('add', file);
+  git('commit', '--no-gpg-sign', '-m', file);
+}
 
 beforeAll(() => {
   const programs = ['node', 'npm', 'micromamba', 'apt-get', 'dpkg-query', 'sudo', 'promtool'];
@@ -45,6 +57,8 @@ beforeAll(() => {
   }
   mkdirSync(join(home, 'test/system/redis-libraries'), { recursive: true });
   for (const path of ['.ci/run', 'README.md']) cpSync(join(root, path), join(home, path));
+  git('init');
+  commit('packages/a/src/a.ts');
 });
 afterAll(() => rmSync(home, { recursive: true }));
 
@@ -59,68 +73,54 @@ function ci(args: string, variables = {}) {
   return { status, stdout, stderr, calls, parts, total: stdout.split('\n').at(-2) };
 }
 
-it('runs all parts, adds up their tests, and lists the files by CPU time', () => {
+it('runs the parts of the gate, adds up their tests, and lists the files by CPU time', () => {
   const { status, stdout, parts, total } = ci('');
-  expect(parts).toEqual(['quick', 'medium', 'slow', 'threads', 'soak']);
-  expect([status, total]).toEqual([0, '6 passed, 0 failed']);
-  expect(stdout).toMatch(/12.0 s +2 x quick.test.ts\n +9.0 s +1 x slow.test.ts\n/);
+  expect(parts).toEqual(['quick', 'seeds', 'medium', 'slow']);
+  expect([status, total]).toEqual([0, '4 passed, 0 failed']);
+  expect(stdout).toContain('9.00 slow.test.ts\n6.00 quick.test.ts\n');
 });
 
 it.each([
-  ['quick', '20', [20, 24]],
-  ['quick', '24', [24, 20]],
+  ['quick', '20', [20]],
+  ['quick --all', '20', [20, 24, 26]],
   ['quick --all', '24', [24, 20, 26]],
 ])('runs `%s` on a machine with Node.js %s on the versions %j', (args, own, majors) => {
   const tests = ci(args, { OWN_MAJOR: own }).calls.filter((call) => call.endsWith(' npm test'));
   expect(tests).toEqual(majors.map((major) => `${major} npm test`));
 });
 
-it('builds for a part that runs alone, and passes its share on', () => {
-  expect(ci('slow 2/3').calls.filter((call) => / npm (run|test)/.test(call))).toEqual([
+it('builds for a part that runs alone, passes its share on, and draws no tests for --all', () => {
+  expect(ci('--all slow 2/3').calls.filter((call) => / npm (run|test)/.test(call))).toEqual([
     '20 npm run build',
     '24 npm run test:slow -- --shard=2/3',
   ]);
 });
 
-it('passes the files that --changed chooses to the medium and slow tests', () => {
-  const { status, parts, calls } = ci('--changed=release');
-  expect([status, parts]).toEqual([0, ['quick', 'medium', 'slow']]);
-  expect(calls.filter((call) => /changed| npm (run )?test/.test(call))).toEqual([
-    '20 node scripts/changed.mjs release',
-    '20 npm test',
-    '24 npm test',
-    '20 npm run test:medium -- a.test.ts b.test.ts',
-    '24 npm run test:slow -- --shard=1/1 a.test.ts b.test.ts',
-  ]);
-});
-
-it('runs everything if --changed cannot choose', () => {
-  const testsOf = ({ calls }) => calls.filter((call) => / npm (run )?test/.test(call));
-  const [plain, changed] = [ci(''), ci('--changed', { FAILING: '*changed.mjs*' })];
-  expect([changed.status, changed.parts]).toEqual([0, plain.parts]);
-  expect(testsOf(changed)).toEqual(testsOf(plain));
+it('draws 60 seeds and the slow tests again only when the source has changed', () => {
+  const drawn = () => ci('').calls.filter((call) => /--seeds|drawn by/.test(call));
+  const [seeds, tests] = drawn();
+  const [first, last] = seeds.match(/--seeds (\d+)\.\.(\d+)/).slice(1);
+  expect(Number(last) - Number(first)).toBe(59);
+  commit('packages/a/test/a.test.ts');
+  expect(drawn()).toEqual([seeds, tests]);
+  commit('packages/a/src/b.ts');
+  expect(drawn().map((call) => call === seeds || call === tests)).toEqual([false, false]);
 });
 
 it.each([
   ['', 'npm run lint'],
+  ['', '*--seeds*'],
   ['quick --all', '*nodejs=26'],
   ['medium', 'npm run test:medium'],
-  ['threads', '*bundle-command*'],
+  ['slow', '*bundle-command*'],
   ['soak', '*--one-shard*'],
+  ['mutants', '*mutants*'],
 ])('fails `%s` if %s fails', (args, pattern) => {
   const { status, total } = ci(args, { FAILING: pattern });
   expect([status, total]).toEqual([1, expect.stringMatching(/^\d+ passed, 1 failed$/)]);
 });
 
-it.each([
-  'quik',
-  'quick slow',
-  'quick 1/2',
-  'slow 4/3',
-  'slow 0/3',
-  '--changed --all',
-  'slow --changed',
-])('rejects `%s`', (args) => {
+it.each(['quik', 'quick slow', 'quick 1/2', 'slow 4/3', 'slow 0/3'])('rejects `%s`', (args) => {
   expect(ci(args)).toMatchObject({ status: 2, calls: [], stderr: expect.stringMatching(/usage/) });
 });
 

@@ -1,4 +1,4 @@
-// Like test/processes/fuzz.long.test.ts, but with mutual TLS on every port: invalid handshakes,
+// Like test/processes/fuzz.test.ts, but with mutual TLS on every port: invalid handshakes,
 // plaintext, and malformed input after a valid handshake. Runs 1,000 inputs of `npm run chaos --
 // fuzz --certs` with a fresh seed, which it reports.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,3 +1,5 @@
+// Since 0.4.0, a release's fixture also holds what that release read from it. Later releases must
+// replay its logs to the same digests and read the same contents. Runs on dist: build first.
 import { describe, expect, it } from '@jest/globals';
 import { contentsOf } from './contents.js';
 import { withNode } from './fixtures.js';
