@@ -210,15 +210,20 @@ export class Simulation implements World {
 
   /**
    * Waits for the cluster to converge. Automatic splits and merges run one at a time with replica
-   * moves in between, so each renews the time limit, but only so often.
+   * moves in between. So do the moves of a change of the key groups, of which each pair of shards
+   * can have one. Each such step renews the time limit, but only so often.
    */
   async #untilInOrder(operator: Operator): Promise<void> {
     const inOrder = (): boolean => operator.unfinished() === undefined;
     const what = (): string => `membership convergence: ${operator.unfinished()}`;
     const shards = (): number => this.groups.all.filter(({ ledger }) => ledger.hasSlots).length;
-    for (let left = 2 * (this.nodes.length + this.groups.count); !inOrder(); left -= 1) {
-      const before = shards();
-      const hasChanged = (): boolean => left > 0 && shards() !== before;
+    const keyMoves = (): number =>
+      Math.max(...this.nodes.map(({ replica }) => replica?.store.slots.keys.moves.count ?? 0));
+    const { count } = this.groups;
+    for (let left = 2 * (this.nodes.length + count) + count ** 2; !inOrder(); left -= 1) {
+      const [shardsBefore, movesBefore] = [shards(), keyMoves()];
+      const hasChanged = (): boolean =>
+        left > 0 && (shards() !== shardsBefore || keyMoves() > movesBefore);
       await this.#whileCloser(() => inOrder() || hasChanged(), MEMBERS_WITHIN_MS, what);
     }
   }
