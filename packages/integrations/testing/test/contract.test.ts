@@ -1,5 +1,5 @@
-// Runs the API contract against the in-memory cluster. contract-real-nodes.test.ts runs the same cases
-// against real nodes.
+// Runs the API contract against the in-memory cluster. contract-real-nodes.test.ts runs the same
+// cases against real nodes.
 import { TestCluster } from '../src/index.js';
 import { describeContract } from './support/contract.js';
 
