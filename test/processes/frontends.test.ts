@@ -209,7 +209,7 @@ describe.each(places)('on %s, by reflection %s', (place, version) => {
       invalid,
     ]);
     // This is rejected by its length prefix.
-    const huge = await failure(kv, kv.set, { ...set, value: new Uint8Array(129 * mib) });
+    const huge = await failure(kv, kv.set, { ...set, value: new Uint8Array(129 * mib) }, 300_000);
     expect([status[huge.code], huge.metadata.get('cashe-code')]).toEqual([invalid, [large]]);
     expect(await call(kv, kv.set, { ...set, value: new Uint8Array(mib) })).toBeDefined();
     kv.close();

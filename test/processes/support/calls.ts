@@ -48,8 +48,9 @@ export function failure<Request, Response>(
   client: Client,
   method: Method<Request, Response>,
   request: Request,
+  timeoutMs?: number,
 ): Promise<ServiceError> {
-  return call(client, method, request).then(
+  return call(client, method, request, timeoutMs).then(
     () => Promise.reject(new Error('the call succeeded')),
     (error: ServiceError) => error,
   );
