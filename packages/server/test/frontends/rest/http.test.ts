@@ -238,7 +238,7 @@ describe('an upload', () => {
 
 describe('a call', () => {
   it.each([
-    [[], {}, 4_900, 5_000],
+    [[], {}, 3_900, 4_000],
     [['cashe-timeout-ms', '1000'], {}, 900, 980],
     [[], '?timeout=1000', 900, 980],
     [['cashe-timeout-ms', '90000'], {}, 59_900, 60_000],
