@@ -1,7 +1,13 @@
 // @cashe/codec/api is internal. It has what the SDK needs before it connects, so that importing the
 // SDK loads only half of this package.
 export { hashTag } from './cluster/slot.js';
-export { BATCH_BYTES_TARGET, CLIENT_NAME_BYTES_MAX, TAGS_MAX, transferMs } from './limits.js';
+export {
+  BATCH_BYTES_TARGET,
+  CLIENT_NAME_BYTES_MAX,
+  LEASE_MS,
+  TAGS_MAX,
+  transferMs,
+} from './limits.js';
 export {
   ALWAYS_STALE_MS,
   type CacheRead,
@@ -20,7 +26,6 @@ export {
   sourceTag,
 } from './ops/cache-read.js';
 export type { ClearPage } from './ops/clear.js';
-export { LEASE_MS } from './ops/client-lease.js';
 export { COUNT_MAX, COUNT_MIN, type Count } from './ops/counter.js';
 export {
   decodeClearPage,

@@ -325,6 +325,9 @@ export {
   INTEGER_MAX,
   KEY_BYTES_MAX,
   LARGE_VALUE_BYTES_MIN,
+  LEASE_MS,
+  LEASE_TAGS_MAX,
+  LEASE_WAIT_MS,
   MESSAGE_BYTES_LIMIT,
   NODE_ID_BYTES_MAX,
   PAYLOAD_BYTES_DEFAULT,
@@ -396,12 +399,9 @@ export type {
   ClearPage,
   ClearRange,
 } from './ops/clear.js';
-export {
-  LEASE_MS,
-  LEASE_TAGS_MAX,
-  LEASE_WAIT_MS,
-  type LeaseRequest,
-  type LeaseWait,
+export type {
+  LeaseRequest,
+  LeaseWait,
 } from './ops/client-lease.js';
 export {
   COUNT_MAX,

@@ -211,3 +211,9 @@ export const LARGE_VALUE_BYTES_MIN: number = 8 * 1024;
 
 /** The most groups in a TermsRequest, and reports in its response. No cluster has as many. */
 export const TERM_REPORTS_MAX = 1_024;
+
+/** A lease lasts this long from when its client has sent the sync that asked for it. */
+export const LEASE_MS = 500;
+/** Everybody else counts this long for a lease, because their clocks may be up to 10% faster. */
+export const LEASE_WAIT_MS = 550;
+export const LEASE_TAGS_MAX = 1_024;
