@@ -159,8 +159,8 @@ describe('a follower that takes the log more slowly than clients write', () => {
     await away.start();
     await writer.until(() => lagOf(away, leader) < 8, 20_000);
     await sim.time.run(6_000);
-    await writer.more(200);
-    expect(lagOf(away, leader)).toBeGreaterThan(15);
+    // Writes are at full speed again. The lag drops with each sync, so its peak counts.
+    await writer.until(() => lagOf(away, leader) > 30, 2_000);
   });
 });
 

@@ -31,6 +31,10 @@ afterAll(async () => {
   await cluster.stop();
 });
 
+/** After a leader change or a migration, a shard may not know if a watched key has changed. */
+const aborted = (replies: unknown[]) =>
+  /^-EXECABORT .* cannot tell whether/.test(`${replies.at(-1)}`) ? replies.at(-1) : undefined;
+
 /** Each step has its commands, and a function that returns their expected replies in turn. */
 function stepsFor(name: string) {
   const counts = new Map<string, number>();
@@ -52,14 +56,13 @@ function stepsFor(name: string) {
       () => [[a, b].filter((key) => counts.delete(database + key)).length],
     ],
     multi: (a, b) => [multi(a, b), () => [...queued, [incr(a), incr(b)]]],
-    // A new leader or a migration aborts the transaction too.
     watch: (a, b) => [
       [`WATCH ${a}`, ...multi(a, b)],
-      (replies) => ['+OK', ...queued, replies.at(-1) && [incr(a), incr(b)]],
+      (replies) => ['+OK', ...queued, aborted(replies) ?? [incr(a), incr(b)]],
     ],
     brokenWatch: (a, b) => [
       [`WATCH ${a}`, `INCR ${a}`, ...multi(b, b)],
-      () => ['+OK', incr(a), ...queued, null],
+      (replies) => ['+OK', incr(a), ...queued, aborted(replies) ?? null],
     ],
     taggedScript: (a) => script(a, `{${a}}.copy`),
     groupedScript: (a, b) => {
