@@ -6,7 +6,7 @@ const { cpuSeconds } = require('./cpu-times.cjs');
  * what the suite's slowest test takes on an overloaded machine.
  */
 const suites = {
-  quick: { cpuSecondsMax: 2.5, timeoutMinutes: 3 },
+  quick: { cpuSecondsMax: 1.5, timeoutMinutes: 3 },
   medium: { cpuSecondsMax: 4, timeoutMinutes: 10 },
   long: { cpuSecondsMax: Infinity, timeoutMinutes: 15 },
   system: { timeoutMinutes: 15 },
