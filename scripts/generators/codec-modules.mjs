@@ -151,7 +151,7 @@ const opValues = {
   imports: [
     ...codecImports,
     "import { createRequestReader } from '../../wire/request-reader.js';",
-    "import { changeKindNumber, changeKindOf, collectionTypeOf, gapReasonNumber, gapReasonOf } from '../value-enums.js';",
+    "import { changeKindNumber, changeKindOf, collectionTypeOf, gapReasonNumber, gapReasonOf, watchPhaseNumber, watchPhaseOf } from '../value-enums.js';",
   ],
   exports: [
     ...each('decode encode', 'ClearRange ClearPage CountPage ChangesRange WatchRequest'),
@@ -162,7 +162,10 @@ const opValues = {
   messages: {
     ClearRange: { fields: { keyLayout: omittedIfZero } },
     NearState: { fields: { hasLease: omittedIfZero } },
-    WatchRequest: { isRequest: true, fields: { keysOnly: omittedIfZero } },
+    WatchRequest: {
+      isRequest: true,
+      fields: { keysOnly: omittedIfZero, currentValues: omittedIfZero },
+    },
     WatchPosition: { isRequest: true },
     ClearPage: { proto: 'ClearResponse' },
     Step: { fields: { renewTtl: absentIfZero } },
@@ -183,7 +186,10 @@ const opValues = {
       proto: 'CountResponse',
       fields: { cursor: view, slots: omittedIfZero, keyEpoch: omittedIfZero },
     },
-    WatchPart: { proto: 'WatchResponse' },
+    WatchPart: {
+      proto: 'WatchResponse',
+      fields: { phase: { ...collectionType, decode: 'watchPhaseOf', encode: 'watchPhaseNumber' } },
+    },
     Change: {
       fields: {
         kind: { decode: 'changeKindOf', encode: 'changeKindNumber' },

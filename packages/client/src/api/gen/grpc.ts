@@ -17,6 +17,8 @@ export {
   type ChangeKindName,
   GapReason,
   type GapReasonName,
+  WatchPhase,
+  type WatchPhaseName,
   SubscriptionGap,
   type SubscriptionGapName,
   Role,

@@ -123,6 +123,36 @@ export type GapReason = (typeof GapReason)[keyof typeof GapReason];
 
 export type GapReasonName = 'unspecified' | 'compacted' | 'overflow';
 
+/**
+ * WatchPhase says how a response of a watch with currentValues updates a copy of the keys. Apply
+ * each change in the same way: ChangeKind.SET stores the value, and any other kind removes it.
+ */
+export const WatchPhase = {
+  /** Not set. */
+  UNSPECIFIED: 0,
+  /**
+   * The values begin: start a new, empty copy, and discard an unfinished one. The response has no
+   * changes. This phase comes first, with every gap, and after a stream broke during the values.
+   */
+  BEGIN: 1,
+  /**
+   * Apply the changes to the new copy. Each existing key arrives as ChangeKind.SET or
+   * ChangeKind.COLLECTION, with its remaining TTL and without a previous value. Concurrent changes
+   * are mixed in, so a key can arrive more than once, or be removed.
+   */
+  VALUES: 2,
+  /**
+   * The marker: the new copy is complete, and replaces the one in use. It includes every write
+   * that was acknowledged before the values began. The response has no changes.
+   */
+  COMPLETE: 3,
+  /** Apply the changes to the copy in use. A call that resumes after the marker starts here. */
+  CHANGES: 4,
+} as const;
+export type WatchPhase = (typeof WatchPhase)[keyof typeof WatchPhase];
+
+export type WatchPhaseName = 'unspecified' | 'begin' | 'values' | 'complete' | 'changes';
+
 /** SubscriptionGap says why messages may have been missed. */
 export const SubscriptionGap = {
   /** There is no gap. */
@@ -977,6 +1007,12 @@ export interface WatchRequest {
   clusterId?: string | undefined;
   /** Leave out all values. */
   keysOnly?: boolean | undefined;
+  /**
+   * Send the current values, then a marker, and then the changes. After a gap, the values are sent
+   * again. No key ever goes back to an older state. WatchPhase says how to keep a copy of the
+   * keys.
+   */
+  currentValues?: boolean | undefined;
 }
 
 /** WatchPosition is a point between two changes of a group. It is valid on all nodes. */
@@ -1003,7 +1039,7 @@ export interface WatchPositionInput {
  * as a gap.
  */
 export interface WatchResponse {
-  /** In order, all of one group. */
+  /** In order, and all of one group unless they are current values. */
   changes: Change[];
   /**
    * Positions after these changes. To resume, keep the last one for each `group`, and pass them
@@ -1012,6 +1048,8 @@ export interface WatchResponse {
   positions: WatchPosition[];
   /** Set if changes were missed before the ones in this response. */
   gap: WatchGap | undefined;
+  /** Set in every response if the request has currentValues, and otherwise in none. */
+  phase?: WatchPhase | undefined;
 }
 
 /** Change is one change of a key. */

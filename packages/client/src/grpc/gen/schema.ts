@@ -418,6 +418,7 @@ export const fields: Fields = {
     {"number":6,"name":"positions","kind":"message","message":"WatchPosition","isRepeated":true},
     {"number":7,"name":"clusterId","kind":"string"},
     {"number":8,"name":"keysOnly","kind":"bool","isOptional":true},
+    {"number":9,"name":"currentValues","kind":"bool","isOptional":true},
   ],
   WatchPosition: [
     {"number":1,"name":"group","kind":"uint32"},
@@ -428,6 +429,7 @@ export const fields: Fields = {
     {"number":1,"name":"changes","kind":"message","message":"Change","isRepeated":true},
     {"number":2,"name":"positions","kind":"message","message":"WatchPosition","isRepeated":true},
     {"number":3,"name":"gap","kind":"message","message":"WatchGap","isOptional":true},
+    {"number":4,"name":"phase","kind":"enum","names":{"0":"unspecified","1":"begin","2":"values","3":"complete","4":"changes"},"isOptional":true},
   ],
   Change: [
     {"number":1,"name":"kind","kind":"enum","names":{"0":"unspecified","1":"set","2":"delete","3":"expire","4":"evict","5":"clear","6":"invalidate","7":"collection"}},

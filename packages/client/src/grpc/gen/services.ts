@@ -153,7 +153,7 @@ export interface KV {
   ): AsyncIterableIterator<messages.CountResponse>;
   /**
    * Watch streams the changes of a key, a prefix or a range, in order and exactly once, starting
-   * now or at a position.
+   * now or at a position. With `currentValues`, it first sends the keys that exist.
    * 
    * If its node is lost, the stream resumes at another node, after the last change. A `gap`
    * reports changes that no node has kept. If its `signal` is aborted, the loop throws ABORTED.

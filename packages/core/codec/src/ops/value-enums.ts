@@ -10,6 +10,10 @@ const reasons = ['compacted', 'overflow'] as const;
  */
 export type GapReason = (typeof reasons)[number];
 
+const phases = ['begin', 'values', 'complete', 'changes'] as const;
+/** How a response of a watch with current values updates a copy of the keys. See `kv.proto`. */
+export type WatchPhase = (typeof phases)[number];
+
 /**
  * The wire kind of a `set` of a collection. Clients that predate collections treat it as a removal,
  * like any unknown kind, whereas they would take a plain `set` for an empty string.
@@ -31,6 +35,14 @@ export function gapReasonNumber(reason: GapReason): number {
 
 export function gapReasonOf(number: number): GapReason {
   return reasons[number - 1] ?? 'compacted';
+}
+
+export function watchPhaseNumber(phase: WatchPhase): number {
+  return phases.indexOf(phase) + 1;
+}
+
+export function watchPhaseOf(number: number): WatchPhase | undefined {
+  return phases[number - 1];
 }
 
 /** A type that only a newer node knows is passed on as it is. */

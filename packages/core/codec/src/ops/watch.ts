@@ -10,7 +10,7 @@ import {
   encodeWatchRequest,
   writeWatchPart,
 } from './gen/values.js';
-import type { ChangeKind, GapReason } from './value-enums.js';
+import type { ChangeKind, GapReason, WatchPhase } from './value-enums.js';
 
 /** A position in a group's sequence of changes. It is the same on all replicas. */
 export interface ChangePosition {
@@ -53,6 +53,8 @@ export interface WatchPart {
   readonly positions: readonly GroupPosition[];
   /** A gap that precedes these changes. */
   readonly gap: ChangeGap | undefined;
+  /** Present if the watch has `currentValues`. */
+  readonly phase?: WatchPhase | undefined;
 }
 
 /** Narrows the keys that are watched under a prefix. */
@@ -82,6 +84,8 @@ export interface WatchQuery extends WatchedRange {
   readonly prefix: string;
   readonly previousValues: boolean;
   readonly keysOnly?: boolean | undefined;
+  /** Send the keys that exist before the changes, and again after each gap. */
+  readonly currentValues?: boolean | undefined;
   /** The positions to resume from. In groups that are not listed, the watch starts now. */
   readonly positions: readonly GroupPosition[];
   /** The expected cluster id; empty accepts any cluster. */
@@ -111,9 +115,10 @@ export function decodeChangesQuery(bytes: Uint8Array): ChangesQuery {
 
 export function encodeWatchQuery(query: WatchQuery): Uint8Array {
   const { isKey, start = '', end = '', previousValues, positions, clusterId = '' } = query;
+  const { keysOnly, currentValues } = query;
   const [key, prefix] = isKey ? [query.prefix, ''] : ['', query.prefix];
   const request = { key, prefix, start, end, previousValues, positions, clusterId };
-  return encodeWatchRequest({ ...request, keysOnly: query.keysOnly });
+  return encodeWatchRequest({ ...request, keysOnly, currentValues });
 }
 
 /** Throws a CodecError on malformed input. */
@@ -126,14 +131,14 @@ export function decodeWatchQuery(bytes: Uint8Array): WatchQuery {
   return { ...query, isKey: true, prefix: key };
 }
 
-export function encodeWatchPart({ changes, gap, positions }: WatchPart): Uint8Array {
+export function encodeWatchPart({ changes, gap, phase, positions }: WatchPart): Uint8Array {
   let bytes = CHANGE_FRAMING_BYTES * (positions.length + 1);
   for (const change of changes) bytes += changeBytes(change);
   const writer = createWriter(bytes);
   const marked = changes.map((change) =>
     change.type === undefined ? change : { ...change, kind: 'collection' as const },
   );
-  writeWatchPart(writer, { changes: marked, positions, gap });
+  writeWatchPart(writer, { changes: marked, positions, gap, phase });
   return writer.finish();
 }
 

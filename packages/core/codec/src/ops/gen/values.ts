@@ -4,7 +4,7 @@ import { createReader, createWriter } from '../../wire/wire.js';
 import type { WireReader } from '../../wire/wire-reader.js';
 import type { WireWriter } from '../../wire/wire-writer.js';
 import { createRequestReader } from '../../wire/request-reader.js';
-import { changeKindNumber, changeKindOf, collectionTypeOf, gapReasonNumber, gapReasonOf } from '../value-enums.js';
+import { changeKindNumber, changeKindOf, collectionTypeOf, gapReasonNumber, gapReasonOf, watchPhaseNumber, watchPhaseOf } from '../value-enums.js';
 
 export function decodeClearRange(bytes: Uint8Array): ClearRange {
   const reader = createReader(bytes);
@@ -185,6 +185,7 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
   const positions$: WatchPosition[] = [];
   let clusterId$: string = '';
   let keysOnly$: boolean | undefined;
+  let currentValues$: boolean | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -211,6 +212,9 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
       case 64:
         keysOnly$ = reader.bool();
         break;
+      case 72:
+        currentValues$ = reader.bool();
+        break;
       default:
         reader.skip(tag);
     }
@@ -225,11 +229,12 @@ export function decodeWatchRequest(bytes: Uint8Array): WatchRequest {
     clusterId: clusterId$,
   };
   if (keysOnly$) message.keysOnly = keysOnly$;
+  if (currentValues$) message.currentValues = currentValues$;
   return message;
 }
 
 export function encodeWatchRequest(message: WatchRequestInput): Uint8Array {
-  const writer = createWriter(192 + message.key.length + message.prefix.length + message.start.length + message.end.length + message.clusterId.length);
+  const writer = createWriter(216 + message.key.length + message.prefix.length + message.start.length + message.end.length + message.clusterId.length);
   writeWatchRequest(writer, message);
   return writer.finish();
 }
@@ -448,6 +453,7 @@ export function decodeWatchPart(bytes: Uint8Array): WatchPart {
   const changes$: Change[] = [];
   const positions$: WatchPosition[] = [];
   let gap$: WatchGap | undefined;
+  let phase$: number | undefined;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -459,15 +465,20 @@ export function decodeWatchPart(bytes: Uint8Array): WatchPart {
       case 26:
         gap$ = readWatchGap(reader);
         break;
+      case 32:
+        phase$ = reader.uint();
+        break;
       default:
         reader.skip(tag);
     }
   }
-  return {
+  const message: WatchPart = {
     changes: changes$,
     positions: positions$,
     gap: gap$,
   };
+  if (phase$) message.phase = watchPhaseOf(phase$);
+  return message;
 }
 
 export function writeWatchPart(writer: WireWriter, message: WatchPartInput): void {
@@ -488,6 +499,9 @@ export function writeWatchPart(writer: WireWriter, message: WatchPartInput): voi
     writer.begin(3, 4);
     writeWatchGap(writer, gapFields);
     writer.end();
+  }
+  if (message.phase !== undefined) {
+    writer.uint(4, watchPhaseNumber(message.phase));
   }
 }
 
@@ -778,6 +792,7 @@ interface WatchRequest {
   readonly positions: WatchPosition[];
   readonly clusterId: string;
   keysOnly?: boolean;
+  currentValues?: boolean;
 }
 
 interface WatchPosition {
@@ -795,6 +810,7 @@ interface WatchRequestInput {
   readonly positions: readonly WatchPositionInput[];
   readonly clusterId: string;
   readonly keysOnly?: boolean | undefined;
+  readonly currentValues?: boolean | undefined;
 }
 
 function writeWatchRequest(writer: WireWriter, message: WatchRequestInput): void {
@@ -812,6 +828,9 @@ function writeWatchRequest(writer: WireWriter, message: WatchRequestInput): void
   writer.string(7, message.clusterId);
   if (message.keysOnly !== undefined) {
     writer.bool(8, message.keysOnly);
+  }
+  if (message.currentValues !== undefined) {
+    writer.bool(9, message.currentValues);
   }
 }
 
@@ -1217,6 +1236,7 @@ interface WatchPart {
   readonly changes: Change[];
   readonly positions: WatchPosition[];
   readonly gap: WatchGap | undefined;
+  phase?: ReturnType<typeof watchPhaseOf>;
 }
 
 interface Change {
@@ -1241,6 +1261,7 @@ interface WatchPartInput {
   readonly changes: readonly ChangeInput[];
   readonly positions: readonly WatchPositionInput[];
   readonly gap?: WatchGapInput | undefined;
+  readonly phase?: Parameters<typeof watchPhaseNumber>[0] | undefined;
 }
 
 function writeChange(writer: WireWriter, message: ChangeInput): void {

@@ -185,6 +185,7 @@ export interface WatchResponse {
   changes: Change[];
   positions: WatchPosition[];
   gap: WatchGap | undefined;
+  phase?: WatchPhase | undefined;
 }
 
 export interface Change {
@@ -314,6 +315,17 @@ export const GapReason = {
 export type GapReason = (typeof GapReason)[keyof typeof GapReason];
 
 export type GapReasonName = 'unspecified' | 'compacted' | 'overflow';
+
+export const WatchPhase = {
+  UNSPECIFIED: 0,
+  BEGIN: 1,
+  VALUES: 2,
+  COMPLETE: 3,
+  CHANGES: 4,
+} as const;
+export type WatchPhase = (typeof WatchPhase)[keyof typeof WatchPhase];
+
+export type WatchPhaseName = 'unspecified' | 'begin' | 'values' | 'complete' | 'changes';
 
 export const SubscriptionGap = {
   UNSPECIFIED: 0,

@@ -310,6 +310,82 @@ export function codeToJSON(object: Code): string {
   }
 }
 
+/**
+ * WatchPhase says how a response of a watch with current_values updates a copy of the keys. Apply
+ * each change in the same way: CHANGE_KIND_SET stores the value, and any other kind removes it.
+ */
+export const WatchPhase = {
+  /** UNSPECIFIED - Not set. */
+  UNSPECIFIED: 0,
+  /**
+   * BEGIN - The values begin: start a new, empty copy, and discard an unfinished one. The response has no
+   * changes. This phase comes first, with every gap, and after a stream broke during the values.
+   */
+  BEGIN: 1,
+  /**
+   * VALUES - Apply the changes to the new copy. Each existing key arrives as CHANGE_KIND_SET or
+   * CHANGE_KIND_COLLECTION, with its remaining TTL and without a previous value. Concurrent changes
+   * are mixed in, so a key can arrive more than once, or be removed.
+   */
+  VALUES: 2,
+  /**
+   * COMPLETE - The marker: the new copy is complete, and replaces the one in use. It includes every write that
+   * was acknowledged before the values began. The response has no changes.
+   */
+  COMPLETE: 3,
+  /** CHANGES - Apply the changes to the copy in use. A call that resumes after the marker starts here. */
+  CHANGES: 4,
+} as const;
+
+export type WatchPhase = typeof WatchPhase[keyof typeof WatchPhase];
+
+export namespace WatchPhase {
+  export type UNSPECIFIED = typeof WatchPhase.UNSPECIFIED;
+  export type BEGIN = typeof WatchPhase.BEGIN;
+  export type VALUES = typeof WatchPhase.VALUES;
+  export type COMPLETE = typeof WatchPhase.COMPLETE;
+  export type CHANGES = typeof WatchPhase.CHANGES;
+}
+
+export function watchPhaseFromJSON(object: any): WatchPhase {
+  switch (object) {
+    case 0:
+    case "WATCH_PHASE_UNSPECIFIED":
+      return WatchPhase.UNSPECIFIED;
+    case 1:
+    case "WATCH_PHASE_BEGIN":
+      return WatchPhase.BEGIN;
+    case 2:
+    case "WATCH_PHASE_VALUES":
+      return WatchPhase.VALUES;
+    case 3:
+    case "WATCH_PHASE_COMPLETE":
+      return WatchPhase.COMPLETE;
+    case 4:
+    case "WATCH_PHASE_CHANGES":
+      return WatchPhase.CHANGES;
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum WatchPhase");
+  }
+}
+
+export function watchPhaseToJSON(object: WatchPhase): string {
+  switch (object) {
+    case WatchPhase.UNSPECIFIED:
+      return "WATCH_PHASE_UNSPECIFIED";
+    case WatchPhase.BEGIN:
+      return "WATCH_PHASE_BEGIN";
+    case WatchPhase.VALUES:
+      return "WATCH_PHASE_VALUES";
+    case WatchPhase.COMPLETE:
+      return "WATCH_PHASE_COMPLETE";
+    case WatchPhase.CHANGES:
+      return "WATCH_PHASE_CHANGES";
+    default:
+      throw new globalThis.Error("Unrecognized enum value " + object + " for enum WatchPhase");
+  }
+}
+
 /** ChangeKind says what happened to a key. Clients should treat an unknown kind as a removal. */
 export const ChangeKind = {
   /** UNSPECIFIED - Not set. */
@@ -1158,7 +1234,18 @@ export interface WatchRequest {
   /** If set, a node of another cluster rejects the call with CLUSTER_MISMATCH. */
   clusterId: string;
   /** Leave out all values. */
-  keysOnly?: boolean | undefined;
+  keysOnly?:
+    | boolean
+    | undefined;
+  /**
+   * Send the current values, then a marker, and then the changes. After a gap, the values are sent
+   * again. No key ever goes back to an older state. WatchPhase says how to keep a copy of the keys.
+   *
+   * On the wire, such a watch resumes like any other, also if its stream broke during the values:
+   * repeat the request, with this field and the last position of each group. The positions tell the
+   * node whether the values were complete. If they were not, it begins them again.
+   */
+  currentValues?: boolean | undefined;
 }
 
 /** WatchPosition is a point between two changes of a group. It is valid on all nodes. */
@@ -1176,18 +1263,28 @@ export interface WatchPosition {
  * a gap.
  */
 export interface WatchResponse {
-  /** In order, all of one group. */
+  /** In order, and all of one group unless they are current values. */
   changes: Change[];
   /**
    * Positions after these changes. To resume, keep the last one for each `group`, and pass them all
    * back.
    *
    * On the wire, unless the request has a cluster_id, the last position has the group 4294967295
-   * and identifies the cluster.
+   * and identifies the cluster. With current_values, the group 4294967294 records whether the
+   * values are complete. Treat both like any other group.
    */
   positions: WatchPosition[];
   /** Set if changes were missed before the ones in this response. */
-  gap: WatchGap | undefined;
+  gap:
+    | WatchGap
+    | undefined;
+  /**
+   * Set in every response if the request has current_values, and otherwise in none.
+   *
+   * On the wire, a node of release 0.15 ignores current_values. If a response lacks the phase, do
+   * not use it or its positions: cancel the call, and report that the node must be upgraded.
+   */
+  phase?: WatchPhase | undefined;
 }
 
 /** Change is one change of a key. */
@@ -7353,6 +7450,7 @@ function createBaseWatchRequest(): WatchRequest {
     positions: [],
     clusterId: "",
     keysOnly: undefined,
+    currentValues: undefined,
   };
 }
 
@@ -7381,6 +7479,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
     }
     if (message.keysOnly !== undefined) {
       writer.uint32(64).bool(message.keysOnly);
+    }
+    if (message.currentValues !== undefined) {
+      writer.uint32(72).bool(message.currentValues);
     }
     return writer;
   },
@@ -7462,6 +7563,14 @@ export const WatchRequest: MessageFns<WatchRequest> = {
             message.keysOnly = reader.bool();
             continue;
           }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.currentValues = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7498,6 +7607,11 @@ export const WatchRequest: MessageFns<WatchRequest> = {
         : isSet(object.keys_only)
         ? globalThis.Boolean(object.keys_only)
         : undefined,
+      currentValues: isSet(object.currentValues)
+        ? globalThis.Boolean(object.currentValues)
+        : isSet(object.current_values)
+        ? globalThis.Boolean(object.current_values)
+        : undefined,
     };
   },
 
@@ -7527,6 +7641,9 @@ export const WatchRequest: MessageFns<WatchRequest> = {
     if (message.keysOnly !== undefined) {
       obj.keysOnly = message.keysOnly;
     }
+    if (message.currentValues !== undefined) {
+      obj.currentValues = message.currentValues;
+    }
     return obj;
   },
 
@@ -7543,6 +7660,7 @@ export const WatchRequest: MessageFns<WatchRequest> = {
     message.positions = object.positions?.map((e) => WatchPosition.fromPartial(e)) || [];
     message.clusterId = object.clusterId ?? "";
     message.keysOnly = object.keysOnly ?? undefined;
+    message.currentValues = object.currentValues ?? undefined;
     return message;
   },
 };
@@ -7649,7 +7767,7 @@ export const WatchPosition: MessageFns<WatchPosition> = {
 };
 
 function createBaseWatchResponse(): WatchResponse {
-  return { changes: [], positions: [], gap: undefined };
+  return { changes: [], positions: [], gap: undefined, phase: undefined };
 }
 
 export const WatchResponse: MessageFns<WatchResponse> = {
@@ -7662,6 +7780,9 @@ export const WatchResponse: MessageFns<WatchResponse> = {
     }
     if (message.gap !== undefined) {
       WatchGap.encode(message.gap, writer.uint32(26).fork()).join();
+    }
+    if (message.phase !== undefined) {
+      writer.uint32(32).int32(message.phase);
     }
     return writer;
   },
@@ -7703,6 +7824,14 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             message.gap = WatchGap.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.phase = reader.int32() as any;
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7722,6 +7851,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
         ? object.positions.map((e: any) => WatchPosition.fromJSON(e))
         : [],
       gap: isSet(object.gap) ? WatchGap.fromJSON(object.gap) : undefined,
+      phase: isSet(object.phase) ? watchPhaseFromJSON(object.phase) : undefined,
     };
   },
 
@@ -7736,6 +7866,9 @@ export const WatchResponse: MessageFns<WatchResponse> = {
     if (message.gap !== undefined) {
       obj.gap = WatchGap.toJSON(message.gap);
     }
+    if (message.phase !== undefined) {
+      obj.phase = watchPhaseToJSON(message.phase);
+    }
     return obj;
   },
 
@@ -7747,6 +7880,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
     message.changes = object.changes?.map((e) => Change.fromPartial(e)) || [];
     message.positions = object.positions?.map((e) => WatchPosition.fromPartial(e)) || [];
     message.gap = (object.gap !== undefined && object.gap !== null) ? WatchGap.fromPartial(object.gap) : undefined;
+    message.phase = object.phase ?? undefined;
     return message;
   },
 };

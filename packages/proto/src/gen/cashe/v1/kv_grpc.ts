@@ -286,7 +286,7 @@ export const KVService = {
   },
   /**
    * Watch streams the changes of a key, a prefix or a range, in order and exactly once, starting
-   * now or at a position.
+   * now or at a position. With `current_values`, it first sends the keys that exist.
    *
    * On the wire, the stream ends when this node can no longer guarantee that. To resume, call Watch
    * on any node with the last position of each group.
@@ -406,7 +406,7 @@ export interface KVServer extends UntypedServiceImplementation {
   count: handleUnaryCall<CountRequest, CountResponse>;
   /**
    * Watch streams the changes of a key, a prefix or a range, in order and exactly once, starting
-   * now or at a position.
+   * now or at a position. With `current_values`, it first sends the keys that exist.
    *
    * On the wire, the stream ends when this node can no longer guarantee that. To resume, call Watch
    * on any node with the last position of each group.
@@ -725,7 +725,7 @@ export interface KVClient extends Client {
   ): ClientUnaryCall;
   /**
    * Watch streams the changes of a key, a prefix or a range, in order and exactly once, starting
-   * now or at a position.
+   * now or at a position. With `current_values`, it first sends the keys that exist.
    *
    * On the wire, the stream ends when this node can no longer guarantee that. To resume, call Watch
    * on any node with the last position of each group.
