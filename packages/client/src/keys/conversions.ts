@@ -78,8 +78,8 @@ export const countPage: Conversion<{
 export const clearPage: Conversion<ClearPage> = {
   written: mismatch,
   read: (_key, { value }) => {
-    const { next, removed } = decodeClearPage(value);
-    return { removed, next: next && ownedBytes(next) };
+    const { keptLocks, next, removed } = decodeClearPage(value);
+    return { removed, keptLocks, next: next && ownedBytes(next) };
   },
 };
 

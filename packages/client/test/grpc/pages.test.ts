@@ -24,7 +24,7 @@ function serveClear(failingPage = -1): string[] {
       page < 2
         ? ClearRange.encode(ClearRange.create({ start: Uint8Array.of(page + 1) })).finish()
         : undefined;
-    return ClearResponse.encode({ removed: 10, next }).finish();
+    return ClearResponse.encode({ removed: 10, keptLocks: 0, next }).finish();
   });
   return keys;
 }
@@ -37,7 +37,10 @@ it.each([
   'gives each page its own idempotency key, and the same one in a repeat: %#',
   async (metadata) => {
     const keys = serveClear();
-    expect(await client.kv.clear({ all: true }, { metadata })).toEqual({ removed: 30 });
+    expect(await client.kv.clear({ all: true }, { metadata })).toEqual({
+      removed: 30,
+      keptLocks: 0,
+    });
     await client.kv.clear({ all: true }, { metadata });
     for await (const { removed } of client.kv.clearPages({ all: true }, { metadata })) {
       expect(removed).toBe(10);

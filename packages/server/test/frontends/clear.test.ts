@@ -88,7 +88,7 @@ describe('clearing', () => {
       const request = { prefix: 'api:', all: false, next: new Uint8Array(0) };
       const cleared = await responseOf<ClearResponse>((done) => kv.clear(request, done));
       kv.close();
-      expect(cleared).toEqual({ removed: 30, next: undefined });
+      expect(cleared).toEqual({ removed: 30, keptLocks: 0, next: undefined });
       expect((await sendRequest(node, 'DELETE', '/v1/keys?prefix=rest:')).json).toEqual({
         removed: 30,
       });

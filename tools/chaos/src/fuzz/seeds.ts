@@ -101,8 +101,10 @@ function lockSeeds(): readonly MethodSeed[] {
   const claim = { key: `${key}:lock`, owner: 'fuzzer', name: 'name', ttlMs: 100 };
   const held = { claim, token: 1 };
   const acquire = { claim, waitMs: 0 };
-  const requests = { acquire, renew: held, release: held, getHolder: { key }, observe: { key } };
-  return seedsOf(LocksService, requests, ['acquire', 'observe']);
+  const register = { claim: { ...claim, name: '', value: Buffer.from('value') }, waitMs: 0 };
+  const reads = { getHolder: { key }, observe: { key } };
+  const requests = { acquire, register, renew: held, release: held, ...reads };
+  return seedsOf(LocksService, requests, ['acquire', 'register', 'observe']);
 }
 
 type SessionKind = NonNullable<SessionRequest['kind']>;

@@ -325,6 +325,8 @@ export {
   type AcquireRequest,
   type LockClaim,
   type AcquireResponse,
+  type RegisterRequest,
+  type RegisterResponse,
   type RenewRequest,
   type RenewResponse,
   type ReleaseRequest,

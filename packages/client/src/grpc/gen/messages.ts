@@ -953,6 +953,8 @@ export interface ClearResponse {
   removed: number;
   /** Pass this in the next request; absent when the clear is complete. */
   next?: ResponseBytes | undefined;
+  /** Number of locks, elections and registrations with the prefix, which a clear does not remove. */
+  keptLocks: number;
 }
 
 /** CountRequest selects the keys to count. */
@@ -3461,6 +3463,12 @@ export interface LockClaim {
    * Acquire, has taken.
    */
   ttlMs?: number | undefined;
+  /**
+   * The key's value in a registration; 0 to 65,536 bytes. Register requires it, and Acquire
+   * rejects it. Cannot be combined with `name`. To change the value, release the claim and
+   * register another.
+   */
+  value?: string | Uint8Array | undefined;
 }
 
 /** AcquireResponse confirms that the claim holds the lock. */
@@ -3474,10 +3482,26 @@ export interface AcquireResponse {
   validMs: number;
 }
 
+/** RegisterRequest asks for a key that lives as long as its claim is renewed. */
+export interface RegisterRequest {
+  /** With a `value`. */
+  claim: LockClaim;
+  /** As AcquireRequest.waitMs. */
+  waitMs?: number | undefined;
+}
+
+/** RegisterResponse confirms that the key has the claim's value. */
+export interface RegisterResponse {
+  /** As AcquireResponse.token. */
+  token: number;
+  /** As AcquireResponse.validMs. */
+  validMs: number;
+}
+
 /** RenewRequest extends a lock. */
 export interface RenewRequest {
   claim: LockClaim;
-  /** From AcquireResponse. */
+  /** From AcquireResponse or RegisterResponse. */
   token: number;
 }
 
@@ -3491,9 +3515,8 @@ export interface RenewResponse {
 export interface ReleaseRequest {
   claim: LockClaim;
   /**
-   * From AcquireResponse. 0 matches any token, to clean up after an Acquire that got no response.
-   * Do not use the claim again after that, because a delayed copy of this request would release
-   * it.
+   * As RenewRequest.token. 0 matches any token, to clean up after a call that got no response. Do
+   * not use the claim again after that, because a delayed copy of this request would release it.
    */
   token?: number | undefined;
 }

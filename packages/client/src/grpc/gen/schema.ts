@@ -118,6 +118,7 @@ export const methods: Methods = {
   },
   locks: {
     acquire: {"path":"/cashe.v1.Locks/Acquire","request":"AcquireRequest","response":"AcquireResponse","effect":"idempotent","routing":["claim.key"],"wait":"waitMs","sinceAttempt":"validMs","acquiresLock":true},
+    register: {"path":"/cashe.v1.Locks/Register","request":"RegisterRequest","response":"RegisterResponse","effect":"idempotent","routing":["claim.key"],"wait":"waitMs","sinceAttempt":"validMs","acquiresLock":true},
     renew: {"path":"/cashe.v1.Locks/Renew","request":"RenewRequest","response":"RenewResponse","effect":"idempotent","routing":["claim.key"],"sinceAttempt":"validMs"},
     release: {"path":"/cashe.v1.Locks/Release","request":"ReleaseRequest","response":"ReleaseResponse","effect":"idempotent","routing":["claim.key"]},
     getHolder: {"path":"/cashe.v1.Locks/GetHolder","request":"GetHolderRequest","response":"GetHolderResponse","effect":"read","routing":["key"]},
@@ -395,6 +396,7 @@ export const fields: Fields = {
   ClearResponse: [
     {"number":1,"name":"removed","kind":"uint64"},
     {"number":2,"name":"next","kind":"bytes","isOptional":true},
+    {"number":3,"name":"keptLocks","kind":"uint64"},
   ],
   CountRequest: [
     {"number":1,"name":"prefix","kind":"string"},
@@ -1613,8 +1615,17 @@ export const fields: Fields = {
     {"number":2,"name":"owner","kind":"string","isRequired":true},
     {"number":3,"name":"name","kind":"string"},
     {"number":4,"name":"ttlMs","kind":"uint64","isNonzero":true},
+    {"number":5,"name":"value","kind":"bytes","isOptional":true},
   ],
   AcquireResponse: [
+    {"number":1,"name":"token","kind":"uint64"},
+    {"number":2,"name":"validMs","kind":"uint64"},
+  ],
+  RegisterRequest: [
+    {"number":1,"name":"claim","kind":"message","message":"LockClaim","isOptional":true,"isRequired":true},
+    {"number":2,"name":"waitMs","kind":"uint64"},
+  ],
+  RegisterResponse: [
     {"number":1,"name":"token","kind":"uint64"},
     {"number":2,"name":"validMs","kind":"uint64"},
   ],

@@ -123,7 +123,8 @@ export interface KV {
     options?: GrpcCallOptions,
   ): AsyncIterableIterator<messages.ScanResponse>;
   /**
-   * Clear removes all keys with a prefix. It requires read and write permission on the prefix.
+   * Clear removes all keys with a prefix, except locks. It requires read and write permission on
+   * the prefix.
    * 
    * This covers all pages, unless `next` is set, and neither 0 nor empty. The timeout is per page.
    */
@@ -770,8 +771,12 @@ export interface Scripts {
 }
 
 /**
- * Locks gives a key to one holder at a time. These are the same locks as the SDK's `lock` and
- * `elect`. An election is a lock whose claims have names: its holder is the leader.
+ * Locks gives a key to one holder at a time. These are the same locks as the SDK's `lock`, `elect`
+ * and `register`. An election is a lock whose claims have names: its holder is the leader. A
+ * registration is a lock whose key has the holder's own value, such as a service's address.
+ * 
+ * A lock is never evicted, and KV.Clear, FLUSHDB and FLUSHALL leave it. It ends when it is
+ * released or expires, or when its key is deleted or overwritten by name.
  * 
  * A lock belongs to no node or connection. Every call can be repeated through any node, and needs
  * no idempotency key. GetHolder and Observe require read permission on the key, and the other
@@ -788,8 +793,28 @@ export interface Locks {
     options?: GrpcCallOptions,
   ): Promise<messages.AcquireResponse>;
   /**
-   * Renew restarts the TTL. Call it about three times per TTL. Fails with FAILED_PRECONDITION and
-   * the reason LOCK_LOST unless the claim has held the lock ever since it got the token.
+   * Register is Acquire for a claim with a `value`. KV's Get, Scan and Watch return exactly that
+   * value. A claim of another owner fails with LOCK_HELD, even if its value is the same. After a
+   * crash the old key lasts for up to one TTL, so let the first call wait longer than that.
+   * 
+   * To keep a key registered, use the same claim in all of these steps:
+   * 
+   * 1. Call Renew as for a lock. LOCK_LOST before `validMs` has run out means that someone has
+   * deleted or overwritten the key: stop, and report it. 2. Once `validMs` has run out, as in an
+   * outage, call Register instead until it succeeds, and continue with its token. LOCK_HELD means
+   * that another owner has the key: stop, and report it. 3. At the end, call Release with the
+   * token 0.
+   * 
+   * Until every node runs 0.16.0 or later, it fails with FAILED_PRECONDITION or UNIMPLEMENTED.
+   */
+  register(
+    request: messages.RegisterRequest,
+    options?: GrpcCallOptions,
+  ): Promise<messages.RegisterResponse>;
+  /**
+   * Renew restarts the TTL, which watches do not report. Call it about three times per TTL. Fails
+   * with FAILED_PRECONDITION and the reason LOCK_LOST unless the claim has held the lock ever
+   * since it got the token.
    */
   renew(
     request: messages.RenewRequest,
@@ -800,7 +825,7 @@ export interface Locks {
     request: messages.ReleaseRequest,
     options?: GrpcCallOptions,
   ): Promise<messages.ReleaseResponse>;
-  /** GetHolder returns the current holder. */
+  /** GetHolder returns the current holder of a lock or election. Read a registration with KV.Get. */
   getHolder(
     request: messages.GetHolderRequest,
     options?: GrpcCallOptions,
@@ -847,8 +872,13 @@ export interface GrpcServices {
   /** Scripts run Lua on the server. Strings in their replies are always `binary`. */
   readonly scripts: Scripts;
   /**
-   * Locks gives a key to one holder at a time. These are the same locks as the SDK's `lock` and
-   * `elect`. An election is a lock whose claims have names: its holder is the leader.
+   * Locks gives a key to one holder at a time. These are the same locks as the SDK's `lock`,
+   * `elect` and `register`. An election is a lock whose claims have names: its holder is the
+   * leader. A registration is a lock whose key has the holder's own value, such as a service's
+   * address.
+   * 
+   * A lock is never evicted, and KV.Clear, FLUSHDB and FLUSHALL leave it. It ends when it is
+   * released or expires, or when its key is deleted or overwritten by name.
    * 
    * A lock belongs to no node or connection. Every call can be repeated through any node, and
    * needs no idempotency key. GetHolder and Observe require read permission on the key, and the

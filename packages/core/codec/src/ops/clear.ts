@@ -26,6 +26,8 @@ export interface ClearRange {
 /** The result of one page of a clear. */
 export interface ClearPage {
   readonly removed: number;
+  /** The locks in the page's range, which a clear leaves. */
+  readonly keptLocks: number;
   /** The encoded `ClearRange` for the next page; undefined after the last page. */
   readonly next: Uint8Array | undefined;
 }

@@ -55,6 +55,7 @@ class ClearCall extends FanOutCall implements Caller {
   /** Number of responses still outstanding. */
   #awaited = 0;
   #removed = 0;
+  #keptLocks = 0;
   #next: Uint8Array | undefined;
   #hasRemovals = false;
 
@@ -138,7 +139,8 @@ class ClearCall extends FanOutCall implements Caller {
   }
 
   #settle(): void {
-    settleClear(this.ledger, this.groups, this.call, { removed: this.#removed, next: this.#next });
+    const page = { removed: this.#removed, keptLocks: this.#keptLocks, next: this.#next };
+    settleClear(this.ledger, this.groups, this.call, page);
   }
 }
 

@@ -146,7 +146,12 @@ class SharedListing implements Caller {
         const { error, place, removed } = removals[settledCount++]!;
         failure ??= error;
         if (failure !== undefined) failClear(this.#ledger, place, failure, true);
-        else settleClear(this.#ledger, this.#groups, place, { removed, next: undefined });
+        else
+          settleClear(this.#ledger, this.#groups, place, {
+            removed,
+            keptLocks: 0,
+            next: undefined,
+          });
       }
     };
     for (const { wait, written } of this.#members) {

@@ -54,6 +54,7 @@ export function decodeClearPage(bytes: Uint8Array): ClearPage {
   const reader = createReader(bytes);
   let removed$: number = 0;
   let next$: Uint8Array | undefined;
+  let keptLocks$: number = 0;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 8:
@@ -62,6 +63,9 @@ export function decodeClearPage(bytes: Uint8Array): ClearPage {
       case 18:
         next$ = reader.view();
         break;
+      case 24:
+        keptLocks$ = reader.uint();
+        break;
       default:
         reader.skip(tag);
     }
@@ -69,11 +73,12 @@ export function decodeClearPage(bytes: Uint8Array): ClearPage {
   return {
     removed: removed$,
     next: next$,
+    keptLocks: keptLocks$,
   };
 }
 
 export function encodeClearPage(message: ClearPageInput): Uint8Array {
-  const writer = createWriter(48 + (message.next?.length ?? 0));
+  const writer = createWriter(72 + (message.next?.length ?? 0));
   writeClearPage(writer, message);
   return writer.finish();
 }
@@ -681,11 +686,13 @@ function writeClearRange(writer: WireWriter, message: ClearRangeInput): void {
 interface ClearPage {
   readonly removed: number;
   readonly next: Uint8Array | undefined;
+  readonly keptLocks: number;
 }
 
 interface ClearPageInput {
   readonly removed: number;
   readonly next?: Uint8Array | undefined;
+  readonly keptLocks: number;
 }
 
 function writeClearPage(writer: WireWriter, message: ClearPageInput): void {
@@ -693,6 +700,7 @@ function writeClearPage(writer: WireWriter, message: ClearPageInput): void {
   if (message.next !== undefined) {
     writer.bytesAlways(2, message.next);
   }
+  writer.uint(3, message.keptLocks);
 }
 
 interface CountPage {

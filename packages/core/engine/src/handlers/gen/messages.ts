@@ -174,6 +174,7 @@ export interface ScannedKey {
 export interface ClearResponse {
   removed: number;
   next?: ResponseBytes | undefined;
+  keptLocks: number;
 }
 
 export interface CountResponse {

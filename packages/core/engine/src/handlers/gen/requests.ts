@@ -952,6 +952,7 @@ function readLockClaim(reader: WireReader, earlier?: LockClaim): LockClaim {
   let owner$: string = earlier?.owner ?? '';
   let name$: string = earlier?.name ?? '';
   let ttlMs$: number = earlier?.ttlMs ?? 0;
+  let value$: Uint8Array | undefined = earlier?.value;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -966,6 +967,9 @@ function readLockClaim(reader: WireReader, earlier?: LockClaim): LockClaim {
       case 32:
         ttlMs$ = reader.uint('ttl_ms');
         break;
+      case 42:
+        value$ = reader.view();
+        break;
       default:
         reader.skip(tag);
     }
@@ -976,6 +980,7 @@ function readLockClaim(reader: WireReader, earlier?: LockClaim): LockClaim {
     owner: owner$,
     name: name$,
     ttlMs: ttlMs$,
+    value: value$,
   };
 }
 
@@ -989,6 +994,7 @@ interface LockClaim {
   readonly owner: string;
   readonly name: string;
   readonly ttlMs: number;
+  readonly value: Uint8Array | undefined;
 }
 
 interface RenewRequest {

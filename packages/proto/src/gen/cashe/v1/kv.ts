@@ -1130,7 +1130,11 @@ export interface ClearResponse {
   /** Number of keys removed. */
   removed: number;
   /** Pass this in the next request; absent when the clear is complete. */
-  next?: Uint8Array | undefined;
+  next?:
+    | Uint8Array
+    | undefined;
+  /** Number of locks, elections and registrations with the prefix, which a clear does not remove. */
+  keptLocks: number;
 }
 
 /**
@@ -6687,7 +6691,7 @@ export const ClearRequest: MessageFns<ClearRequest> = {
 };
 
 function createBaseClearResponse(): ClearResponse {
-  return { removed: 0, next: undefined };
+  return { removed: 0, next: undefined, keptLocks: 0 };
 }
 
 export const ClearResponse: MessageFns<ClearResponse> = {
@@ -6697,6 +6701,9 @@ export const ClearResponse: MessageFns<ClearResponse> = {
     }
     if (message.next !== undefined) {
       writer.uint32(18).bytes(message.next);
+    }
+    if (message.keptLocks !== 0) {
+      writer.uint32(24).uint64(message.keptLocks);
     }
     return writer;
   },
@@ -6730,6 +6737,14 @@ export const ClearResponse: MessageFns<ClearResponse> = {
             message.next = reader.bytes();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.keptLocks = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6746,6 +6761,11 @@ export const ClearResponse: MessageFns<ClearResponse> = {
     return {
       removed: isSet(object.removed) ? globalThis.Number(object.removed) : 0,
       next: isSet(object.next) ? bytesFromBase64(object.next) : undefined,
+      keptLocks: isSet(object.keptLocks)
+        ? globalThis.Number(object.keptLocks)
+        : isSet(object.kept_locks)
+        ? globalThis.Number(object.kept_locks)
+        : 0,
     };
   },
 
@@ -6757,6 +6777,9 @@ export const ClearResponse: MessageFns<ClearResponse> = {
     if (message.next !== undefined) {
       obj.next = base64FromBytes(message.next);
     }
+    if (message.keptLocks !== 0) {
+      obj.keptLocks = Math.round(message.keptLocks);
+    }
     return obj;
   },
 
@@ -6767,6 +6790,7 @@ export const ClearResponse: MessageFns<ClearResponse> = {
     const message = createBaseClearResponse();
     message.removed = object.removed ?? 0;
     message.next = object.next ?? undefined;
+    message.keptLocks = object.keptLocks ?? 0;
     return message;
   },
 };

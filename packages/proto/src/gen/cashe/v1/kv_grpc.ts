@@ -257,7 +257,8 @@ export const KVService = {
     responseDeserialize: (value: Buffer): ScanResponse => ScanResponse.decode(value),
   },
   /**
-   * Clear removes all keys with a prefix. It requires read and write permission on the prefix.
+   * Clear removes all keys with a prefix, except locks. It requires read and write permission on
+   * the prefix.
    *
    * On the wire, a call removes one batch. Repeat it with `next` until that is absent.
    */
@@ -393,7 +394,8 @@ export interface KVServer extends UntypedServiceImplementation {
   /** Scan returns keys in byte order, in pages. */
   scan: handleUnaryCall<ScanRequest, ScanResponse>;
   /**
-   * Clear removes all keys with a prefix. It requires read and write permission on the prefix.
+   * Clear removes all keys with a prefix, except locks. It requires read and write permission on
+   * the prefix.
    *
    * On the wire, a call removes one batch. Repeat it with `next` until that is absent.
    */
@@ -684,7 +686,8 @@ export interface KVClient extends Client {
     callback: (error: ServiceError | null, response: ScanResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Clear removes all keys with a prefix. It requires read and write permission on the prefix.
+   * Clear removes all keys with a prefix, except locks. It requires read and write permission on
+   * the prefix.
    *
    * On the wire, a call removes one batch. Repeat it with `next` until that is absent.
    */

@@ -24,6 +24,11 @@ export interface LockClaim {
    * Acquire, has taken.
    */
   ttlMs: number;
+  /**
+   * The key's value in a registration; 0 to 65,536 bytes. Register requires it, and Acquire rejects
+   * it. Cannot be combined with `name`. To change the value, release the claim and register another.
+   */
+  value?: Uint8Array | undefined;
 }
 
 /** LockHolder describes the holder of a lock. */
@@ -55,12 +60,30 @@ export interface AcquireResponse {
   validMs: number;
 }
 
+/** RegisterRequest asks for a key that lives as long as its claim is renewed. */
+export interface RegisterRequest {
+  /** With a `value`. */
+  claim:
+    | LockClaim
+    | undefined;
+  /** As AcquireRequest.wait_ms. */
+  waitMs: number;
+}
+
+/** RegisterResponse confirms that the key has the claim's value. */
+export interface RegisterResponse {
+  /** As AcquireResponse.token. */
+  token: number;
+  /** As AcquireResponse.valid_ms. */
+  validMs: number;
+}
+
 /** RenewRequest extends a lock. */
 export interface RenewRequest {
   claim:
     | LockClaim
     | undefined;
-  /** From AcquireResponse. */
+  /** From AcquireResponse or RegisterResponse. */
   token: number;
 }
 
@@ -76,7 +99,7 @@ export interface ReleaseRequest {
     | LockClaim
     | undefined;
   /**
-   * From AcquireResponse. 0 matches any token, to clean up after an Acquire that got no response.
+   * As RenewRequest.token. 0 matches any token, to clean up after a call that got no response.
    * Do not use the claim again after that, because a delayed copy of this request would release it.
    */
   token: number;
@@ -111,7 +134,7 @@ export interface ObserveResponse {
 }
 
 function createBaseLockClaim(): LockClaim {
-  return { key: "", owner: "", name: "", ttlMs: 0 };
+  return { key: "", owner: "", name: "", ttlMs: 0, value: undefined };
 }
 
 export const LockClaim: MessageFns<LockClaim> = {
@@ -127,6 +150,9 @@ export const LockClaim: MessageFns<LockClaim> = {
     }
     if (message.ttlMs !== 0) {
       writer.uint32(32).uint64(message.ttlMs);
+    }
+    if (message.value !== undefined) {
+      writer.uint32(42).bytes(message.value);
     }
     return writer;
   },
@@ -176,6 +202,14 @@ export const LockClaim: MessageFns<LockClaim> = {
             message.ttlMs = longToNumber(reader.uint64());
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.value = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -198,6 +232,7 @@ export const LockClaim: MessageFns<LockClaim> = {
         : isSet(object.ttl_ms)
         ? globalThis.Number(object.ttl_ms)
         : 0,
+      value: isSet(object.value) ? bytesFromBase64(object.value) : undefined,
     };
   },
 
@@ -215,6 +250,9 @@ export const LockClaim: MessageFns<LockClaim> = {
     if (message.ttlMs !== 0) {
       obj.ttlMs = Math.round(message.ttlMs);
     }
+    if (message.value !== undefined) {
+      obj.value = base64FromBytes(message.value);
+    }
     return obj;
   },
 
@@ -227,6 +265,7 @@ export const LockClaim: MessageFns<LockClaim> = {
     message.owner = object.owner ?? "";
     message.name = object.name ?? "";
     message.ttlMs = object.ttlMs ?? 0;
+    message.value = object.value ?? undefined;
     return message;
   },
 };
@@ -472,6 +511,186 @@ export const AcquireResponse: MessageFns<AcquireResponse> = {
   },
   fromPartial(object: DeepPartial<AcquireResponse>): AcquireResponse {
     const message = createBaseAcquireResponse();
+    message.token = object.token ?? 0;
+    message.validMs = object.validMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseRegisterRequest(): RegisterRequest {
+  return { claim: undefined, waitMs: 0 };
+}
+
+export const RegisterRequest: MessageFns<RegisterRequest> = {
+  encode(message: RegisterRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.claim !== undefined) {
+      LockClaim.encode(message.claim, writer.uint32(10).fork()).join();
+    }
+    if (message.waitMs !== 0) {
+      writer.uint32(16).uint64(message.waitMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RegisterRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRegisterRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.claim = LockClaim.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.waitMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): RegisterRequest {
+    return {
+      claim: isSet(object.claim) ? LockClaim.fromJSON(object.claim) : undefined,
+      waitMs: isSet(object.waitMs)
+        ? globalThis.Number(object.waitMs)
+        : isSet(object.wait_ms)
+        ? globalThis.Number(object.wait_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: RegisterRequest): unknown {
+    const obj: any = {};
+    if (message.claim !== undefined) {
+      obj.claim = LockClaim.toJSON(message.claim);
+    }
+    if (message.waitMs !== 0) {
+      obj.waitMs = Math.round(message.waitMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<RegisterRequest>): RegisterRequest {
+    return RegisterRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RegisterRequest>): RegisterRequest {
+    const message = createBaseRegisterRequest();
+    message.claim = (object.claim !== undefined && object.claim !== null)
+      ? LockClaim.fromPartial(object.claim)
+      : undefined;
+    message.waitMs = object.waitMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseRegisterResponse(): RegisterResponse {
+  return { token: 0, validMs: 0 };
+}
+
+export const RegisterResponse: MessageFns<RegisterResponse> = {
+  encode(message: RegisterResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.token !== 0) {
+      writer.uint32(8).uint64(message.token);
+    }
+    if (message.validMs !== 0) {
+      writer.uint32(16).uint64(message.validMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RegisterResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRegisterResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.token = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.validMs = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  fromJSON(object: any): RegisterResponse {
+    return {
+      token: isSet(object.token) ? globalThis.Number(object.token) : 0,
+      validMs: isSet(object.validMs)
+        ? globalThis.Number(object.validMs)
+        : isSet(object.valid_ms)
+        ? globalThis.Number(object.valid_ms)
+        : 0,
+    };
+  },
+
+  toJSON(message: RegisterResponse): unknown {
+    const obj: any = {};
+    if (message.token !== 0) {
+      obj.token = Math.round(message.token);
+    }
+    if (message.validMs !== 0) {
+      obj.validMs = Math.round(message.validMs);
+    }
+    return obj;
+  },
+
+  create(base?: DeepPartial<RegisterResponse>): RegisterResponse {
+    return RegisterResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<RegisterResponse>): RegisterResponse {
+    const message = createBaseRegisterResponse();
     message.token = object.token ?? 0;
     message.validMs = object.validMs ?? 0;
     return message;
@@ -1048,6 +1267,31 @@ export const ObserveResponse: MessageFns<ObserveResponse> = {
     return message;
   },
 };
+
+function bytesFromBase64(b64: string): Uint8Array {
+  if ((globalThis as any).Buffer) {
+    return Uint8Array.from((globalThis as any).Buffer.from(b64, "base64"));
+  } else {
+    const bin = globalThis.atob(b64);
+    const arr = new Uint8Array(bin.length);
+    for (let i = 0; i < bin.length; ++i) {
+      arr[i] = bin.charCodeAt(i);
+    }
+    return arr;
+  }
+}
+
+function base64FromBytes(arr: Uint8Array): string {
+  if ((globalThis as any).Buffer) {
+    return (globalThis as any).Buffer.from(arr).toString("base64");
+  } else {
+    const bin: string[] = [];
+    arr.forEach((byte) => {
+      bin.push(globalThis.String.fromCharCode(byte));
+    });
+    return globalThis.btoa(bin.join(""));
+  }
+}
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;
 

@@ -23,6 +23,8 @@ import {
   GetHolderResponse,
   ObserveRequest,
   ObserveResponse,
+  RegisterRequest,
+  RegisterResponse,
   ReleaseRequest,
   ReleaseResponse,
   RenewRequest,
@@ -30,8 +32,12 @@ import {
 } from "./lock.js";
 
 /**
- * Locks gives a key to one holder at a time. These are the same locks as the SDK's `lock` and
- * `elect`. An election is a lock whose claims have names: its holder is the leader.
+ * Locks gives a key to one holder at a time. These are the same locks as the SDK's `lock`, `elect`
+ * and `register`. An election is a lock whose claims have names: its holder is the leader. A
+ * registration is a lock whose key has the holder's own value, such as a service's address.
+ *
+ * A lock is never evicted, and KV.Clear, FLUSHDB and FLUSHALL leave it. It ends when it is released
+ * or expires, or when its key is deleted or overwritten by name.
  *
  * A lock belongs to no node or connection. Every call can be repeated through any node, and needs
  * no idempotency key. GetHolder and Observe require read permission on the key, and the other calls
@@ -54,8 +60,33 @@ export const LocksService = {
     responseDeserialize: (value: Buffer): AcquireResponse => AcquireResponse.decode(value),
   },
   /**
-   * Renew restarts the TTL. Call it about three times per TTL. Fails with FAILED_PRECONDITION and
-   * the reason LOCK_LOST unless the claim has held the lock ever since it got the token.
+   * Register is Acquire for a claim with a `value`. KV's Get, Scan and Watch return exactly that
+   * value. A claim of another owner fails with LOCK_HELD, even if its value is the same. After a
+   * crash the old key lasts for up to one TTL, so let the first call wait longer than that.
+   *
+   * To keep a key registered, use the same claim in all of these steps:
+   *
+   * 1. Call Renew as for a lock. LOCK_LOST before `valid_ms` has run out means that someone has
+   *    deleted or overwritten the key: stop, and report it.
+   * 2. Once `valid_ms` has run out, as in an outage, call Register instead until it succeeds, and
+   *    continue with its token. LOCK_HELD means that another owner has the key: stop, and report it.
+   * 3. At the end, call Release with the token 0.
+   *
+   * Until every node runs 0.16.0 or later, it fails with FAILED_PRECONDITION or UNIMPLEMENTED.
+   */
+  register: {
+    path: "/cashe.v1.Locks/Register" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: RegisterRequest): Buffer => Buffer.from(RegisterRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): RegisterRequest => RegisterRequest.decode(value),
+    responseSerialize: (value: RegisterResponse): Buffer => Buffer.from(RegisterResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): RegisterResponse => RegisterResponse.decode(value),
+  },
+  /**
+   * Renew restarts the TTL, which watches do not report. Call it about three times per TTL. Fails
+   * with FAILED_PRECONDITION and the reason LOCK_LOST unless the claim has held the lock ever since
+   * it got the token.
    */
   renew: {
     path: "/cashe.v1.Locks/Renew" as const,
@@ -76,7 +107,7 @@ export const LocksService = {
     responseSerialize: (value: ReleaseResponse): Buffer => Buffer.from(ReleaseResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): ReleaseResponse => ReleaseResponse.decode(value),
   },
-  /** GetHolder returns the current holder. */
+  /** GetHolder returns the current holder of a lock or election. Read a registration with KV.Get. */
   getHolder: {
     path: "/cashe.v1.Locks/GetHolder" as const,
     requestStream: false as const,
@@ -111,13 +142,30 @@ export interface LocksServer extends UntypedServiceImplementation {
    */
   acquire: handleUnaryCall<AcquireRequest, AcquireResponse>;
   /**
-   * Renew restarts the TTL. Call it about three times per TTL. Fails with FAILED_PRECONDITION and
-   * the reason LOCK_LOST unless the claim has held the lock ever since it got the token.
+   * Register is Acquire for a claim with a `value`. KV's Get, Scan and Watch return exactly that
+   * value. A claim of another owner fails with LOCK_HELD, even if its value is the same. After a
+   * crash the old key lasts for up to one TTL, so let the first call wait longer than that.
+   *
+   * To keep a key registered, use the same claim in all of these steps:
+   *
+   * 1. Call Renew as for a lock. LOCK_LOST before `valid_ms` has run out means that someone has
+   *    deleted or overwritten the key: stop, and report it.
+   * 2. Once `valid_ms` has run out, as in an outage, call Register instead until it succeeds, and
+   *    continue with its token. LOCK_HELD means that another owner has the key: stop, and report it.
+   * 3. At the end, call Release with the token 0.
+   *
+   * Until every node runs 0.16.0 or later, it fails with FAILED_PRECONDITION or UNIMPLEMENTED.
+   */
+  register: handleUnaryCall<RegisterRequest, RegisterResponse>;
+  /**
+   * Renew restarts the TTL, which watches do not report. Call it about three times per TTL. Fails
+   * with FAILED_PRECONDITION and the reason LOCK_LOST unless the claim has held the lock ever since
+   * it got the token.
    */
   renew: handleUnaryCall<RenewRequest, RenewResponse>;
   /** Release frees the lock if the claim holds it, and otherwise does nothing. */
   release: handleUnaryCall<ReleaseRequest, ReleaseResponse>;
-  /** GetHolder returns the current holder. */
+  /** GetHolder returns the current holder of a lock or election. Read a registration with KV.Get. */
   getHolder: handleUnaryCall<GetHolderRequest, GetHolderResponse>;
   /**
    * Observe streams the current holder and then each change. A client that falls far behind skips
@@ -150,8 +198,39 @@ export interface LocksClient extends Client {
     callback: (error: ServiceError | null, response: AcquireResponse) => void,
   ): ClientUnaryCall;
   /**
-   * Renew restarts the TTL. Call it about three times per TTL. Fails with FAILED_PRECONDITION and
-   * the reason LOCK_LOST unless the claim has held the lock ever since it got the token.
+   * Register is Acquire for a claim with a `value`. KV's Get, Scan and Watch return exactly that
+   * value. A claim of another owner fails with LOCK_HELD, even if its value is the same. After a
+   * crash the old key lasts for up to one TTL, so let the first call wait longer than that.
+   *
+   * To keep a key registered, use the same claim in all of these steps:
+   *
+   * 1. Call Renew as for a lock. LOCK_LOST before `valid_ms` has run out means that someone has
+   *    deleted or overwritten the key: stop, and report it.
+   * 2. Once `valid_ms` has run out, as in an outage, call Register instead until it succeeds, and
+   *    continue with its token. LOCK_HELD means that another owner has the key: stop, and report it.
+   * 3. At the end, call Release with the token 0.
+   *
+   * Until every node runs 0.16.0 or later, it fails with FAILED_PRECONDITION or UNIMPLEMENTED.
+   */
+  register(
+    request: RegisterRequest,
+    callback: (error: ServiceError | null, response: RegisterResponse) => void,
+  ): ClientUnaryCall;
+  register(
+    request: RegisterRequest,
+    metadata: Metadata,
+    callback: (error: ServiceError | null, response: RegisterResponse) => void,
+  ): ClientUnaryCall;
+  register(
+    request: RegisterRequest,
+    metadata: Metadata,
+    options: Partial<CallOptions>,
+    callback: (error: ServiceError | null, response: RegisterResponse) => void,
+  ): ClientUnaryCall;
+  /**
+   * Renew restarts the TTL, which watches do not report. Call it about three times per TTL. Fails
+   * with FAILED_PRECONDITION and the reason LOCK_LOST unless the claim has held the lock ever since
+   * it got the token.
    */
   renew(
     request: RenewRequest,
@@ -184,7 +263,7 @@ export interface LocksClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: ReleaseResponse) => void,
   ): ClientUnaryCall;
-  /** GetHolder returns the current holder. */
+  /** GetHolder returns the current holder of a lock or election. Read a registration with KV.Get. */
   getHolder(
     request: GetHolderRequest,
     callback: (error: ServiceError | null, response: GetHolderResponse) => void,
