@@ -60,6 +60,8 @@ export interface OpRunOptions {
    * already sent may still take effect.
    */
   readonly onCancelled: (listener: () => void) => void;
+  /** See `Caller.onCommitted`. */
+  readonly onCommitted?: (() => void) | undefined;
 }
 
 /** The frontend through which a call arrived. */

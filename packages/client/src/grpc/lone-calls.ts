@@ -78,6 +78,9 @@ export async function sendInTurn(
     return response;
   } catch (error) {
     turn?.end(error);
+    // Only the response was lost, and that of an invalidation is empty.
+    const isInvalidation = work && 'ops' in work && work.ops[0]?.kind === 'invalidateTag';
+    if (isInvalidation && error instanceof CasheError && error.outcome === 'committed') return {};
     throw withReason(grpcErrorOf(error));
   }
 }

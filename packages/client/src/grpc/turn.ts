@@ -28,6 +28,7 @@ export class CoreTurn implements Caller, Turn {
   state: Turn['state'] = 'waiting';
   readonly isStale: boolean;
   readonly footprint: Footprint;
+  readonly committed: Turn['committed'];
   readonly onWritten: Caller['onWritten'] = idleCaller.onWritten;
   readonly onRead: Caller['onRead'] = idleCaller.onRead;
   readonly #core: Core;
@@ -42,6 +43,8 @@ export class CoreTurn implements Caller, Turn {
     this.#waiting = waiting;
     this.#waits = waits;
     this.isStale = 'ops' in work && work.isStale;
+    const kind = 'ops' in work ? work.ops[0]?.kind : undefined;
+    this.committed = kind === 'invalidateTag' || kind === 'clear' ? () => this.end() : undefined;
     const used = 'ops' in work ? footprintOfOps(work.ops) : footprintOfUnit(work, () => 0);
     this.footprint = {
       ...used,
@@ -83,6 +86,7 @@ export class CoreTurn implements Caller, Turn {
   /** Ends the turn, which unblocks the client's later calls. */
   end(error?: unknown): void {
     if (this.#place !== undefined) this.#core.leavePlace(this.#place);
+    this.#place = undefined;
     const isUnanswered = error instanceof CasheError && UNANSWERED.test(error.code);
     this.#core.settleAlone(this.#call, isUnanswered ? error : undefined);
   }

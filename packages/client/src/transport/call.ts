@@ -23,6 +23,7 @@ interface CallHandler<T> {
   onDrain(): void;
   /** Called for a chunk that completes no message. */
   onReceiving?(): void;
+  onResponse?(headers: IncomingHttpHeaders): void;
   /** The last callback of a call. It is not called after `cancel`. */
   onEnded(end: CallEnd): void;
 }
@@ -150,6 +151,7 @@ export class GrpcCall<T> {
     this.#onHeaders(headers);
     // The body of an error page holds no gRPC messages, and need not ever end.
     if (this.#isPlainHttp) this.#abort(this.#outcome());
+    else if (!this.#isEnded) this.#handler.onResponse?.(headers);
   }
 
   get #isPlainHttp(): boolean {

@@ -30,6 +30,12 @@ export function beginResponse(stream: RpcStream): boolean {
   return true;
 }
 
+/** Reports in the headers that the call has committed, while its response waits for leases. */
+export function reportCommit(stream: RpcStream): void {
+  if (stream.destroyed || stream.closed || stream.headersSent) return;
+  stream.respond({ ...head, 'cashe-committed': 'true' }, headOptions);
+}
+
 /** Ends the call successfully, after a last framed message if there is one. */
 export function succeed(stream: RpcStream, frame?: Uint8Array): void {
   endWithTrailers(stream, okTrailers, frame);

@@ -3,6 +3,7 @@
  * is safe to repeat. A call that is safe to repeat also moves to a new leader without waiting for
  * the old leader, which may hang.
  */
+import { LEASE_WAIT_MS } from '@cashe/codec';
 import { type AnnouncedPauses, Backoff } from '@cashe/engine';
 import { CasheError, coreDefaults, DELAY_MS_MAX, realTimers } from '@cashe/engine/api';
 import { randomFraction, randomId } from '@cashe/engine/unpatched';
@@ -67,6 +68,8 @@ export class Call {
   #exchange: Exchange | undefined;
   #cancellation: { readonly code: 'ABORTED' | 'CLOSED'; readonly cause: unknown } | undefined;
   #mayHaveApplied = false;
+  /** When a node reported the commit, while the response waited for leases. */
+  #committedMs: number | undefined;
   /** The leader's term when the attempt began. */
   #term = 0;
 
@@ -127,6 +130,7 @@ export class Call {
     turn?: Turn,
   ): Promise<Uint8Array> {
     this.#turn = turn;
+    if (turn?.committed !== undefined) this.#metadata['cashe-report-commit'] = 'true';
     if (turn !== undefined && turn.state !== 'due') await this.#awaitTurn(turn);
     const ticket = { weight, isAdmitted: false, onAdmitted: () => this.wake() };
     window.enter(ticket);
@@ -144,7 +148,9 @@ export class Call {
         // half of the remaining time, which leaves time to try other nodes.
         const isBlind = !this.#nodes.core && hasAlternatives && this.#method.effect === 'read';
         const sent = await this.#attempt(channel, request, this.#leftMs / (isBlind ? 2 : 1), false);
-        return sent instanceof RpcError ? sent : sent.messages[0]!;
+        if (!(sent instanceof RpcError)) return sent.messages[0]!;
+        if (this.#committedMs !== undefined) await this.#failAfterLeases(this.#committedMs, sent);
+        return sent;
       });
     } finally {
       window.leave(ticket);
@@ -176,6 +182,14 @@ export class Call {
     if (this.#method.effect === 'read' || realTimers.nowMs() <= this.#lastSendingMs) return;
     const message = 'the call was not sent, because it waited for earlier writes of this client';
     throw this.#errorOf(new RpcError('', 'DEADLINE_EXCEEDED', message));
+  }
+
+  /** A retry could undo the calls that have gone ahead since the commit, so there is none. */
+  async #failAfterLeases(committedMs: number, failure: RpcError): Promise<never> {
+    const safeMs = committedMs + LEASE_WAIT_MS;
+    await this.#until(() => false, Math.min(safeMs, this.deadlineMs));
+    const outcome = safeMs <= this.deadlineMs ? 'committed' : 'unknown';
+    throw casheErrorOf(failure, outcome, this.#options.key);
   }
 
   get #leftMs(): number {
@@ -342,6 +356,10 @@ export class Call {
     const exchange = channel.send(target, request, canMove);
     exchange.onChange = () => this.wake();
     exchange.onReceiving = this.#options.onReceiving;
+    exchange.onCommitted = () => {
+      this.#committedMs = realTimers.nowMs();
+      this.#turn?.committed?.();
+    };
     this.#exchange = exchange;
     this.#mayHaveApplied = effect !== 'read';
     const isDone = (): boolean => exchange.isEnded || (isStream && exchange.messages.length > 0);

@@ -31,6 +31,8 @@ export class Exchange {
   /** Called after each message, and at the end. */
   onChange: () => void = () => undefined;
   onReceiving: (() => void) | undefined;
+  /** Called if the node reports a commit ahead of its response. */
+  onCommitted: (() => void) | undefined;
   readonly #call: GrpcCall<Uint8Array>;
   readonly #owner: ExchangeOwner;
 
@@ -55,6 +57,9 @@ export class Exchange {
       onReceiving: () => {
         owner.onHeard();
         this.onReceiving?.();
+      },
+      onResponse: (headers) => {
+        if (headers['cashe-committed'] !== undefined) this.onCommitted?.();
       },
       onEnded: (end) => {
         if ('status' in end || end.error instanceof HttpError) this.#noteResponse();

@@ -56,6 +56,8 @@ export interface Turn {
   /** `due` once the call may be sent, or an error if it must fail without being sent. */
   readonly state: 'waiting' | 'due' | CasheError;
   sent(): void;
+  /** Set if the response can wait for leases. It lets later calls go ahead after the commit. */
+  readonly committed: (() => void) | undefined;
 }
 
 /** Sends RPCs. Callers must validate the options' types. Every failure is a CasheError. */

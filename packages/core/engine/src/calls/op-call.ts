@@ -105,7 +105,7 @@ export interface Caller {
    */
   onRead(index: number, result: ReadResult, ageMs: number): void;
   /** Reports that an invalidation or a clear has committed, if its result waits for leases. */
-  onCommitted?(): void;
+  readonly onCommitted?: (() => void) | undefined;
   /** Reports how many bytes a scan has buffered while it waits for the pages of other shards. */
   onPages?(bytes: number): void;
   onFailed(index: number, error: CasheError): void;

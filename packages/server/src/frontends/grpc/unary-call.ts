@@ -8,7 +8,7 @@ import { Metadata, type StatusObject, status } from '@grpc/grpc-js';
 import type { GrpcLimits } from '../../config/grpc-limits.js';
 import type { OriginOfConnection } from '../../net/connection-origins.js';
 import { falseCompressedFlag } from '../../net/grpc-js/compressed-flag.js';
-import { fail, sendResponse } from '../../net/grpc-response.js';
+import { fail, reportCommit, sendResponse } from '../../net/grpc-response.js';
 import type { RpcConnection, RpcStream } from '../../net/rpc-stream.js';
 import type { ClientMeter } from '../../telemetry/activity/client-meter.js';
 import type { CallContext, Dispatcher, ReceivedCall, Verb } from '../shared/dispatcher.js';
@@ -248,6 +248,7 @@ export class UnaryCall {
       isKeyUnique: headers['cashe-unique-key'] === 'true',
       acceptsLargeResponse: headers['cashe-large-responses'] === 'true',
       onCancelled: (listener) => this.#onCancelled(listener),
+      onCommitted: headers['cashe-report-commit'] ? () => reportCommit(this.#stream) : undefined,
       responseStream: () => responseStreamOf(this.#stream),
     };
     return dispatcher.serve('unary', received, (context) => handler(request.value, context));

@@ -123,6 +123,8 @@ export interface ReceivedCall extends IdempotencyHeaders {
    * Registers a listener that runs once if the caller cancels or disconnects before the response.
    */
   readonly onCancelled: (listener: () => void) => void;
+  /** See `Caller.onCommitted`. */
+  readonly onCommitted?: (() => void) | undefined;
   /** Called only for a large response. Without it, the response is not charged to the budget. */
   readonly responseStream?: (() => ResponseStream | undefined) | undefined;
 }
@@ -457,7 +459,8 @@ export class CallContext {
     if (ops[0]?.kind === 'clear') this.meter?.noteClear(ops[0].key !== '');
     const onCancelled = (listener: () => void): void => this.#cancellation.add(listener);
     const deadlineMs = this.#deadlineMs + this.#transferMs(ops);
-    const options = { deadlineMs, isStale, trace: this.#trace, onCancelled };
+    const { onCommitted } = this.#received;
+    const options = { deadlineMs, isStale, trace: this.#trace, onCancelled, onCommitted };
     const runs = orderedRunsOf(ops);
     if (runs.length === 1) return this.#runCharged(ops, options);
     return this.#runInTurn(runs, options);

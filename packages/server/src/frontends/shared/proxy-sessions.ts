@@ -323,6 +323,7 @@ class OpsCaller implements Caller {
   readonly deadlineMs: number;
   readonly isStale: boolean;
   readonly trace: CallTrace | undefined;
+  readonly onCommitted: (() => void) | undefined;
   readonly #ops: readonly Op[];
   #isUnordered: boolean | undefined;
   /** Unset at the end, because the core's queues keep settled calls while others wait. */
@@ -331,13 +332,14 @@ class OpsCaller implements Caller {
 
   constructor(
     ops: readonly Op[],
-    { deadlineMs, isStale, trace }: OpRunOptions,
+    { deadlineMs, isStale, trace, onCommitted }: OpRunOptions,
     results: RunResults,
     resolve: (settled: readonly SettledOp[]) => void,
   ) {
     this.deadlineMs = deadlineMs;
     this.isStale = isStale;
     this.trace = trace;
+    this.onCommitted = onCommitted;
     this.#ops = ops;
     this.#results = results;
     this.#resolve = resolve;

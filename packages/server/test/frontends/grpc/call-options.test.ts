@@ -1,6 +1,7 @@
 // The rule: no option changes a guarantee of a unary call. Batched or sent on its own,
 // it keeps its order, its result, its errors, its limits and its token renewal.
 import { freePorts } from '@cashe/bench';
+import { connect } from '@cashe/client';
 import { CasheGrpcError, connectGrpc } from '@cashe/client/grpc';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import fc from 'fast-check';
@@ -366,3 +367,32 @@ it.each([
     }
   },
 );
+
+it.each([
+  ['invalidateTag', { tag: 'leased' }, 'resolved'],
+  ['clear', { prefix: 'leased' }, 'committed'],
+])('lets later calls pass a lone %s that waits for a lease', async (name, request, outcome) => {
+  const set = { key: 'leased:later', value: bytes(1), tags: { names: ['leased'] } };
+  const hasPassed = async () => {
+    const holder = await connect(relay.address, { token: () => secret, closeTimeoutMs: 0 });
+    clients.push(holder);
+    const row = holder.cached('leased', () => 1, { near: { lease: true }, version: 1 });
+    for (let left = 20; left > 0; left--) await Promise.all([row(), holder.has('other')]);
+    relay.forget();
+    const { kv } = await open();
+    let ended: string | undefined;
+    const waiting = kv[name](request, { metadata }).then(
+      () => (ended = 'resolved'),
+      (error) => (ended = error.outcome),
+    );
+    await kv.set(set);
+    const isWaiting = ended === undefined;
+    relay.reset();
+    await waiting;
+    // A retry of the call would have removed the later key.
+    expect((await kv.get({ key: set.key })).found).toBe(true);
+    return isWaiting && ended === outcome;
+  };
+  // A slow machine can need longer for the write than a lease lasts.
+  await until(hasPassed);
+});
