@@ -23,8 +23,8 @@ const STORED_PER_COUNTED = 1.15;
 /** Per counted byte: old versions that a snapshot has yet to write. */
 const COPIES_PER_COUNTED = 0.05;
 /**
- * Per counted byte: client buffers, scripts, large commands, idempotency keys, load tokens and
- * migrating keys.
+ * Per counted byte: client buffers, scripts, large commands, idempotency keys, load tokens,
+ * migrating keys, and the stores' traces of removed keys.
  */
 const WORKING_PER_COUNTED = 0.175;
 const BYTES_PER_COUNTED = STORED_PER_COUNTED + COPIES_PER_COUNTED + WORKING_PER_COUNTED;

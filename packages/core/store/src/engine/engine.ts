@@ -41,6 +41,7 @@ import { IdempotencyUsage } from './idempotency-usage.js';
 import { KeyHashes } from './key-hashes.js';
 import { cursorOfHash, KeyIndex } from './key-index.js';
 import type { KeyEvent, KeyListener } from './key-listener.js';
+import { KeyTraces } from './key-traces.js';
 import { Libraries } from './libraries.js';
 import { Locks, UNKNOWN_HOLDER } from './locks.js';
 import type { PageMemory } from './page-memory.js';
@@ -55,8 +56,6 @@ import { Tags } from './tags.js';
 import { later, TtlRestart } from './ttl-restart.js';
 import { TtlTable } from './ttl-table.js';
 import { type Content, hashContent, type RestoredRecord, type Write } from './written.js';
-
-const TRACES = 16_384;
 
 export class Engine {
   /**
@@ -128,8 +127,7 @@ export class Engine {
   private readonly keyBuffer: Uint8Array = new Uint8Array(
     IDEMPOTENCY_PREFIX_BYTES + KEY_BYTES_MAX + 2,
   );
-  /** By key hash, the last revisions of removals and then of TTL changes. Local, and on demand. */
-  private traces: Float64Array | undefined = undefined;
+  private readonly traces: KeyTraces = new KeyTraces();
   /** The last revision that flushed a database or invalidated a tag. Local; 0 after a restore. */
   private hiddenAt = 0;
   walk: KeyWatcher | undefined = undefined;
@@ -239,13 +237,12 @@ export class Engine {
   traceOf(key: Bytes, exists: boolean): number {
     if (key.length > this.keyBuffer.length) return 0;
     const end = writeBinary(key, this.keyBuffer, 0);
-    const bucket = this.hashes.at(this.keyBuffer, 0, end) & (TRACES - 1);
-    return this.startTraces()[exists ? TRACES + bucket : bucket]!;
+    this.startTraces();
+    return this.traces.revisionOf(this.hashes.at(this.keyBuffer, 0, end), exists);
   }
 
-  private startTraces(): Float64Array {
-    this.traces ??= new Float64Array(2 * TRACES).fill(this.revision);
-    return this.traces;
+  private startTraces(): void {
+    this.traces.fit(this.capacity.settings.bytesMax, this.revision);
   }
 
   /** A revision since which a record that is not live has been so. An expiry has no revision. */
@@ -464,7 +461,7 @@ export class Engine {
     if ((!isKept || isLost || lacksRoom) && !this.inTransaction) return Code.RESOURCE_EXHAUSTED;
     this.beginChange();
     this.renew(record, ttlMs);
-    if (this.traces) this.traces[TRACES + (this.hashes.of(key) & (TRACES - 1))] = this.revision;
+    if (this.traces.isStarted) this.traces.add(this.hashes.of(key), true, this.revision);
     this.keyListener?.('touch', key, this.inEffects);
     this.makeRoom();
     return Code.OK;
@@ -775,7 +772,7 @@ export class Engine {
   private removeAt(record: number, keyHash: number, kind: ChangeKind): void {
     const isKey = !this.records.isIdempotency(record);
     if (isKey) {
-      if (this.traces) this.traces[keyHash & (TRACES - 1)] = this.revision;
+      if (this.traces.isStarted) this.traces.add(keyHash, false, this.revision);
       this.changes?.removed(kind, record);
       if (this.keyListener !== undefined) this.reportRemoval(this.keyListener, record, kind);
     } else this.idempotency.change(this.pages.peek(record), -1);
