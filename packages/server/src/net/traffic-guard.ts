@@ -35,7 +35,7 @@ export interface TrafficLimits {
   readonly messageMsMax: number;
   /** A stream is reset if its client reads none of the pending output for this long. */
   readonly stallMsMax: number;
-  /** A connection is closed after the guard has reset this many of its streams in a minute. */
+  /** A connection is closed after this many resets in a minute, besides those of slow readers. */
   readonly refusalsPerConnectionMax: number;
 }
 
@@ -431,6 +431,9 @@ export class TrafficGuard {
   #reject(stream: RpcStream, connection: Connection, reason: TrafficRejection): void {
     this.#options.onRefused(reason);
     resetStream(stream, constants.NGHTTP2_ENHANCE_YOUR_CALM);
+    // Paused watchers must not end the other calls of their connection. They cannot flood the node
+    // with resets, because each has held a stream of its quota for `stallMsMax`.
+    if (reason === 'slowReader') return;
     const { refusalsPerConnectionMax } = this.#options.limits;
     if (connection.rejections >= refusalsPerConnectionMax) return;
     const nowMs = performance.now();

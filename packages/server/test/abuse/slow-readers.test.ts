@@ -50,6 +50,17 @@ describe('unread responses', () => {
     expect(await port.serves()).toBe(true);
   });
 
+  it('do not end the other calls of their connection, however many they are', async () => {
+    port = await AttackedPort.start({ stallMsMax: 50, refusalsPerConnectionMax: 2 });
+    const client = await port.attacker(noWindow);
+    for (let count = 1; count <= 5; count++) {
+      client.open(2 * count - 1, methods.get);
+      client.data(2 * count - 1, getRequest, endStream);
+      await until(() => rejectedCount(client) === count || client.isClosed);
+    }
+    expect(client.isClosed).toBe(false);
+  });
+
   it('do not include a large one for as long as it is being read', async () => {
     const doNotFake = [
       'nextTick',

@@ -51,6 +51,7 @@ export function serveWatch(
         },
         end,
         drop: () => responseStreamOf(streamOf(call))?.drop(),
+        sentBytes: () => streamOf(call)?.session?.socket?.bytesWritten ?? 0,
       });
       call.once('cancelled', stop);
     }

@@ -25,6 +25,8 @@ interface KeyWatchSink {
   end(failure: CallFailure): void;
   /** Ends the watch at once and discards its unsent events, because its client has stalled. */
   drop(): void;
+  /** The bytes that the connection has sent, if other streams share it. */
+  readonly sentBytes?: () => number;
 }
 
 /** Starts the watch. Returns a function that stops it, to call when the client disconnects. */
@@ -46,11 +48,12 @@ export function watchKeys(
     return () => undefined;
   }
   const positions = positionsInCluster(query.positions, hello.clusterId) ?? [];
-  const account = new WatchAccount(output, caller.origin, () => {
+  const onDropped = (): void => {
     stop();
     reporters?.rejected('slowReader');
     dispatcher.contain('watch', () => sink.drop());
-  });
+  };
+  const account = new WatchAccount(output, caller.origin, onDropped, sink.sentBytes);
   const ports = {
     clock: realClock,
     scheduler: realScheduler,

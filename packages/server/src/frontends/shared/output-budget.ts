@@ -41,6 +41,8 @@ export interface Holder {
   readonly unsentBytes: number;
   /** When the client last read something, or began to use the budget. */
   readonly progressMs: number;
+  /** What its connection has sent since then, if it shares the connection with other streams. */
+  readonly passedBytes?: number;
   /** Ends it, and frees its output. */
   drop(): void;
 }
@@ -115,10 +117,7 @@ export class OutputBudget {
   #sweep(): void {
     this.grant();
     const nowMs = this.options.deadlineClockMs?.() ?? this.options.clock.nowMs();
-    const stalled = [...this.holders].filter(
-      ({ progressMs, unsentBytes }) =>
-        nowMs - progressMs > STALL_MS + unsentBytes / BYTES_PER_MS_MIN && unsentBytes > 0,
-    );
+    const stalled = [...this.holders].filter((holder) => this.#hasStalled(holder, nowMs));
     for (const account of stalled.sort((a, b) => b.unsentBytes - a.unsentBytes)) {
       if (this.waiters.size > 0) account.drop();
     }
@@ -126,6 +125,15 @@ export class OutputBudget {
     const { scheduler } = this.options;
     this.#sweeper =
       this.waiters.size === 0 ? undefined : scheduler.after(SWEEP_MS, () => this.#sweep());
+  }
+
+  /**
+   * The streams of a busy connection take turns, so the lowest rate applies to them together. A
+   * stream whose client reads gets its turn before each of the others has sent as much as it holds.
+   */
+  #hasStalled({ passedBytes = 0, progressMs, unsentBytes }: Holder, nowMs: number): boolean {
+    const dueBytes = unsentBytes + Math.min(passedBytes, this.holders.size * unsentBytes);
+    return unsentBytes > 0 && nowMs - progressMs > STALL_MS + dueBytes / BYTES_PER_MS_MIN;
   }
 
   /**

@@ -8,11 +8,24 @@ export class WatchAccount implements Holder {
   progressMs = 0;
   readonly #budget: OutputBudget;
   readonly #onDropped: () => void;
+  readonly #sentBytes: () => number;
+  #sentAtProgress = 0;
 
-  constructor(budget: OutputBudget, origin: Origin, onDropped: () => void) {
+  /** `sentBytes` counts the output of a connection that the watch shares with other streams. */
+  constructor(
+    budget: OutputBudget,
+    origin: Origin,
+    onDropped: () => void,
+    sentBytes = (): number => 0,
+  ) {
     this.#budget = budget;
     this.origin = origin;
     this.#onDropped = onDropped;
+    this.#sentBytes = sentBytes;
+  }
+
+  get passedBytes(): number {
+    return Math.max(0, this.#sentBytes() - this.#sentAtProgress);
   }
 
   /** If this returns false, the watch reads the events again later. */
@@ -20,7 +33,7 @@ export class WatchAccount implements Holder {
     const budget = this.#budget;
     const isTaken = budget.quotas.take(origin, bytes);
     if (this.unsentBytes === 0) {
-      if (isTaken) this.progressMs = budget.options.clock.nowMs();
+      if (isTaken) this.#noteProgress();
       else budget.starve(this, bytes);
     }
     if (!isTaken) return false;
@@ -35,10 +48,15 @@ export class WatchAccount implements Holder {
     // `close` has given everything back.
     if (!budget.holders.has(this)) return;
     this.unsentBytes -= bytes;
-    this.progressMs = budget.options.clock.nowMs();
     if (this.unsentBytes === 0) budget.holders.delete(this);
+    else this.#noteProgress();
     budget.quotas.give(origin, bytes);
     budget.grant();
+  }
+
+  #noteProgress(): void {
+    this.progressMs = this.#budget.options.clock.nowMs();
+    this.#sentAtProgress = this.#sentBytes();
   }
 
   drop(): void {

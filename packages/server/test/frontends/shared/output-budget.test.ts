@@ -36,12 +36,13 @@ function start() {
   };
   const fill = () => Array.from({ length: 4 }, () => open()).filter(({ read }) => read(4 * MIB));
   let watchCount = 0;
-  const watch = (principal = 'app') => {
+  const watch = (principal = 'app', sentBytes = undefined) => {
     const origin = { principal, address: `192.0.2.7:${++watchCount}` };
     const watcher = { isDropped: false, take: (bytes) => account.take(origin, bytes) };
-    const account = new WatchAccount(budget, origin, () => {
+    const onDropped = () => {
       watcher.isDropped = true;
-    });
+    };
+    const account = new WatchAccount(budget, origin, onDropped, sentBytes);
     return Object.assign(watcher, { give: (bytes) => account.give(origin, bytes) });
   };
   return { budget, pass, open, fill, watch };
@@ -78,6 +79,23 @@ describe('a watcher that has stopped reading', () => {
     // Its transport reports the discarded events afterwards.
     first.give(MIB);
     expect(budget.quotas.total).toBe((others.length + 1) * MIB);
+  });
+
+  it.each([
+    ['stays while its connection is busy with its other streams', 5 * MIB, 3, false],
+    ['goes if its connection is idle', 0, 3, true],
+    ['goes once a busy connection has had the time for all its streams', 5 * MIB, 7, true],
+  ])('%s', (_, bytesPerSecond, seconds, isDropped) => {
+    const { pass, watch } = start();
+    let sentBytes = 100 * MIB;
+    const sharing = () => watch('app', () => sentBytes);
+    const [first] = stuck(sharing);
+    pass(0);
+    sentBytes += seconds * bytesPerSecond;
+    pass(seconds * 1000);
+    expect(sharing().take(MIB)).toBe(false);
+    pass(0);
+    expect(first.isDropped).toBe(isDropped);
   });
 
   it('and any other stalled reader never keep a watch or a read waiting', () => {
