@@ -130,7 +130,7 @@ function SlowRequests({ samples }: { samples: Samples }): VNode {
       <Table
         label="Slowest commands"
         rows={samples.slow_requests}
-        empty="No requests in the last five minutes."
+        empty="None that you may see."
         columns={[
           { title: 'Time', cell: (row) => <span class="muted">{timeOfDay(row.time_ms)}</span> },
           { title: 'Commands', cell: ({ commands }) => commands.join(', ') },

@@ -67,12 +67,19 @@ it('samples the SDK, REST and Redis paths, and names only readable keys', async 
   expect([6, 7, 8]).toContain(history.reduce((sum, { writes }) => sum + writes, 0));
   const restricted = await json('/v1/cluster/overview?samples', 'reader');
   expect(JSON.stringify(restricted)).not.toContain('secret:');
+  // The reader has sent no request for keys yet.
+  expect(restricted.samples.slow_requests).toEqual([]);
   expect(names(restricted.samples.hot_keys)).toContain('app:hash');
   expect(names(restricted.samples.largest_keys)[0]).toBe('app:rest');
   expect(restricted).toMatchObject({
     key_counts_hidden: true,
     shards: [{ entries: 0, bytes: 0 }],
     samples: { keys_examined: 0 },
+  });
+  await eventually(async () => {
+    await rest('/v1/keys/app:rest', 'reader');
+    const { samples } = await json('/v1/cluster/overview?samples', 'reader');
+    expect(new Set(names(samples.slow_requests))).toEqual(new Set(['app:rest']));
   });
   expect((await rest('/v1/cluster/overview', '')).status).toBe(403);
   expect((await rest('/v1/cluster/overview', 'unknown')).status).toBe(401);

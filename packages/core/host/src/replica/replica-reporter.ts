@@ -46,9 +46,10 @@ export class ReplicaReporter {
   /** Wraps the callback of a client's batch, so that the batch is counted once it is served. */
   observed<Response extends { readonly code: Code }>(
     ops: readonly (DecodedOp | undefined)[],
+    principal: string,
     done: (response: Response) => void,
   ): (response: Response) => void {
-    return observed(this.#context, ops, done);
+    return observed(this.#context, ops, principal, done);
   }
 
   /** Queues the batch; false when the queue is full. */

@@ -62,7 +62,7 @@ export function submitRead(
   }
   // Measure latency only for the remaining reads, since watches and blocked commands wait on
   // purpose.
-  read.done = replica.reporter.observed(ops, done);
+  read.done = replica.reporter.observed(ops, origin.principal, done);
   if (!isStale) return replica.read(read);
   read.done(serveStale(replica, context, read));
   return true;

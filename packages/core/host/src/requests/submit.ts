@@ -90,7 +90,7 @@ export function submitWrite(
     isMixed,
     crc,
     deadlineMs,
-    done: replica.reporter.observed(ops, (response) => {
+    done: replica.reporter.observed(ops, origin.principal, (response) => {
       // A retry's cached result says nothing about leases, so each response gets the present state.
       const { leasedIndex } = replica.caching.leases;
       done(leasedIndex === undefined ? response : { leasedIndex, ...response });

@@ -15,6 +15,7 @@ export interface ActivityObserver {
   served(
     ops: readonly (DecodedOp | undefined)[],
     ms: number,
+    principal: string,
     results?: readonly ReadResult[],
   ): void;
   /** A command has read a key, which is given as the store holds it. */
@@ -40,12 +41,14 @@ interface Observed {
 export function observed<Response extends Observed>(
   { activity, clock }: { readonly activity?: ActivityObserver | undefined; readonly clock: Clock },
   ops: readonly (DecodedOp | undefined)[],
+  principal: string,
   done: (response: Response) => void,
 ): (response: Response) => void {
   if (activity === undefined) return done;
   const sinceMs = clock.nowMs();
   return (response) => {
-    if (response.code === Code.OK) activity.served(ops, clock.nowMs() - sinceMs, response.results);
+    if (response.code === Code.OK)
+      activity.served(ops, clock.nowMs() - sinceMs, principal, response.results);
     done(response);
   };
 }

@@ -16,6 +16,7 @@ import { requestOf } from '@cashe/execution';
 interface SlowBatch {
   readonly wallMs: number;
   readonly ms: number;
+  readonly principal: string;
   /** The distinct names of its ops and commands, in order. They never contain a client's text. */
   readonly names: readonly string[];
   /** The batch's first key as the store holds it, which also encodes its Redis database. */
@@ -42,8 +43,8 @@ export class SlowBatches {
   #current: SlowBatch[] = [];
   #earlier: SlowBatch[][] = [];
 
-  add(ops: readonly BatchPart[], ms: number, wallMs: number): void {
-    const batch = { wallMs, ms, ...describe(ops) };
+  add(ops: readonly BatchPart[], ms: number, principal: string, wallMs: number): void {
+    const batch = { wallMs, ms, principal, ...describe(ops) };
     if (batch.opCount === 0) return;
     this.#current = [...this.#current, batch].sort(slowestFirst).slice(0, BATCHES_PER_MINUTE_MAX);
     this.thresholdMs = (this.#current[BATCHES_PER_MINUTE_MAX - 1]?.ms ?? 0) * REPLACEMENT_FACTOR;
@@ -64,7 +65,7 @@ function slowestFirst(a: SlowBatch, b: SlowBatch): number {
   return b.ms - a.ms;
 }
 
-function describe(ops: readonly BatchPart[]): Omit<SlowBatch, 'wallMs' | 'ms'> {
+function describe(ops: readonly BatchPart[]): Omit<SlowBatch, 'wallMs' | 'ms' | 'principal'> {
   const names = new Set<string>();
   let key: Bytes | undefined;
   let opCount = 0;

@@ -71,6 +71,7 @@ export class Traffic implements ActivityObserver {
   served(
     ops: readonly (DecodedOp | undefined)[],
     ms: number,
+    principal: string,
     results?: readonly ReadResult[],
   ): void {
     for (let at = 0; at < ops.length; at++) {
@@ -79,7 +80,8 @@ export class Traffic implements ActivityObserver {
       if (this.#opSampler.isDue()) this.#sampleOp(op, results?.[at]);
     }
     this.#latencies.add(ms);
-    if (ms > this.slowBatches.thresholdMs) this.slowBatches.add(ops, ms, this.#ports.wallMs());
+    if (ms > this.slowBatches.thresholdMs)
+      this.slowBatches.add(ops, ms, principal, this.#ports.wallMs());
   }
 
   flushing({ address, principal, via }: Origin, group: number, databases: readonly number[]): void {

@@ -91,7 +91,7 @@ it('estimates the ops and the hit ratio of prefixes, for ops and for commands', 
   const keys = Array.from({ length: 20 }, (_, at) => `${at < 10 ? 'user' : 'price'}:${at}`);
   const request = requestOf(0, ...Array(200).fill(`MGET ${keys.join(' ')}`));
   for (let second = 0; second < 30; second++) {
-    traffic.served(ops, 1, results);
+    traffic.served(ops, 1, 'app', results);
     traffic.evaluated(request, 200);
     for (let at = 0; at < 2_000; at++) traffic.looked(at % 4 === 0, `price:${at}`);
     traffic.tick();

@@ -94,6 +94,7 @@ function samplesOf(nodeId: string, sources: ReportSources, origin: Origin): Node
     pauses: activity.traffic.pauses.all(Date.now()).map((pause) => ({ nodeId, ...pause })),
     slowRequests: activity.traffic.slowBatches
       .all()
+      .filter(isOwn)
       .slice(0, LISTED_MAX)
       .map(({ key, ms, names, opCount, wallMs }) => ({
         timeMs: Math.round(wallMs),
