@@ -16,6 +16,7 @@ export { exampleYaml, referenceMarkdown } from './reference.js';
 export { configErrors, resolveOptions } from './resolve.js';
 export { optionKeys, optionNames, optionSpecs, sectionOf, sectionTitles } from './schema.js';
 export { groupsMax } from './sections/cluster.js';
+export { BUILT_IN_RULES } from './sections/tls.js';
 export { settingOption } from './setting-option.js';
 export type { Given, Source } from './source.js';
 export { parseYaml, printableYaml } from './yaml-text.js';

@@ -22,13 +22,14 @@ import {
   addressKeys,
   type BrokenRule,
   brokenRulesOf,
+  hasMetricsOnRest,
   hasTls,
   listenAddress,
   ownEntry,
 } from './rules.js';
 import { safeguardsOf } from './safeguards.js';
 import { type OptionKey, type OptionValues, optionKeys, optionSpecs } from './schema.js';
-import { NO_LIST } from './sections/tls.js';
+import { BUILT_IN_RULES, NO_LIST } from './sections/tls.js';
 import type { Given, Source, SpecifiedOptions } from './source.js';
 
 interface Surroundings {
@@ -229,13 +230,17 @@ function tlsOptions(specified: SpecifiedOptions): TlsOptions | undefined {
   if (keyFile === undefined || caFile === undefined) return undefined;
   const clientAuth = specified['tls.client_auth'] ?? 'require';
   const crlFile = specified['tls.crl'] === NO_LIST ? undefined : specified['tls.crl'];
-  return { ...fieldsOf(specified, 'tls'), certFile, keyFile, caFile, crlFile, clientAuth };
+  const rules = specified['tls.identities'];
+  const identities = rules?.[0] === BUILT_IN_RULES ? undefined : rules;
+  const files = { certFile, keyFile, caFile, crlFile };
+  return { ...fieldsOf(specified, 'tls'), ...files, identities, clientAuth };
 }
 
 function httpOptions(specified: SpecifiedOptions, tls: TlsOptions | undefined): HttpOptions {
   return {
     ...fieldsOf(specified, 'http'),
     rest: listenAddress(specified, 'http.rest'),
+    metrics: hasMetricsOnRest(specified) ? undefined : specified['http.metrics'],
     browsers: {
       allowedHosts: withFallback(specified, 'http.allowed_hosts'),
       trustedOrigins: withFallback(specified, 'http.trusted_origins'),

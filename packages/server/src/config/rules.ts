@@ -30,7 +30,7 @@ export function* brokenRulesOf(options: SpecifiedOptions): Generator<BrokenRule>
 const tlsFiles = ['tls.cert', 'tls.key', 'tls.ca'] as const;
 
 /** Whether non-loopback addresses are allowed, which requires TLS or --insecure. */
-function isOpen(options: SpecifiedOptions): boolean {
+export function isOpen(options: SpecifiedOptions): boolean {
   return hasTls(options) || withFallback(options, 'listen.insecure');
 }
 
@@ -95,7 +95,7 @@ export const addressKeys = [
   'redis.sentinel_listen',
   'redis.cluster_listen',
 ] as const;
-const entryKeys = ['listen.client', 'listen.raft', 'http.rest'] as const;
+export const entryKeys = ['listen.client', 'listen.raft', 'http.rest'] as const;
 const entryFields = {
   'listen.client': 'client',
   'listen.raft': 'raft',
@@ -153,6 +153,13 @@ export function listenAddress(
   return { host: options['listen.host'] ?? '', port: entry.port };
 }
 
+/** Whether `http.metrics` names the REST port, where the metrics also are by default. */
+export function hasMetricsOnRest(options: SpecifiedOptions): boolean {
+  const [metrics, rest] = [options['http.metrics'], listenAddress(options, 'http.rest')];
+  if (metrics === undefined || metrics.port === 0) return false;
+  return metrics.port === rest?.port && metrics.host === rest.host;
+}
+
 /**
  * Reports two listeners with the same address. Binding would fail too, but that error would not
  * name the options.
@@ -162,13 +169,11 @@ function* portErrors(options: SpecifiedOptions): Generator<BrokenRule> {
   for (const key of addressKeys) {
     const own = options[key];
     if (own === undefined || own.port === 0) continue;
+    if (key === 'http.metrics' && hasMetricsOnRest(options)) continue;
     const address = formatAddress(own.host, own.port);
     const first = seen.get(address);
     if (first === undefined) seen.set(address, key);
-    else if (key === 'http.metrics' && first === 'http.rest') {
-      yield { key, text: `${address} is the REST port; omit this option to serve metrics there` };
-    } else
-      yield { key, text: `${address} is already ${first}: each listener needs its own address` };
+    else yield { key, text: `${address} is already ${first}: each listener needs its own address` };
   }
 }
 

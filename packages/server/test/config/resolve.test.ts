@@ -292,7 +292,6 @@ describe('the HTTP ports', () => {
     [{ 'http.rest': '0.0.0.0:1' }, '--restaddr: 0.0.0.0:1 is not loopback'],
     [{ 'http.metrics': 'h:1' }, '--metricsaddr: h:1 is not loopback'],
     [{ 'http.compat': true }, '--compat: needs an address for REST'],
-    [{ 'http.rest': ':1', 'http.metrics': ':1' }, '--metricsaddr: :1 is the REST port'],
     [{ 'http.rest': ':1', 'listen.raft': ':1' }, '--restaddr: :1 is already listen.raft'],
     [{ 'listen.client': ':1', 'listen.raft': ':1' }, '--raftaddr: :1 is already listen.client'],
   ])('%j is rejected', (given, message) => {

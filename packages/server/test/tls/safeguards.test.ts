@@ -3,6 +3,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
+import { resolveOptions } from '../../src/config/resolve.js';
+import { lostSafeguardError, safeguards } from '../../src/config/safeguards.js';
+import { optionKeys, optionSpecs } from '../../src/config/schema.js';
 import { startNode } from '../../src/embedding/embedding.js';
 import { TestCa, TestPairFiles } from '../support/certificates.js';
 
@@ -33,6 +36,13 @@ it.each([
     { tls: { ...tls, crl: 'none' } },
     '--tls-crl=none',
   ],
+  [
+    'tls.identities',
+    { tls: { ...tls, identities: ['node/<name>=uri:spiffe://cashe/node/<name>'] } },
+    { tls },
+    { tls: { ...tls, identities: ['default'] } },
+    '--tls-identity=default',
+  ],
   ...[
     ['http.client_auth', 'restClientAuth'],
     ['redis.client_auth', 'redisClientAuth'],
@@ -52,4 +62,94 @@ it.each([
   await run(key, lacking);
   await run(key, on);
   await expect(run(key, lacking)).rejects.toThrow(refusal);
+});
+
+function resolved(values: object) {
+  const given = Object.entries(values).map(([key, value]) => [
+    key,
+    { key, value, from: 'file', place: () => ({}) },
+  ]);
+  return resolveOptions([new Map(given)], { terminal: false }).options;
+}
+
+const refusalOf = (before: object, now: object) =>
+  lostSafeguardError(resolved(before).safeguards.inUse, resolved(now).safeguards);
+
+const entry = { id: 'raft0', client: '127.0.0.1:1', raft: '127.0.0.1:2' };
+const remote = { id: 'raft0', client: 'a:1', raft: 'a:2', rest: 'a:3' };
+const bound = { 'listen.client': '10.0.0.1:1', 'listen.raft': '10.0.0.1:2' };
+const everywhere = { 'listen.host': '0.0.0.0' };
+const rest = { 'http.rest': ':3' };
+
+it.each([
+  ['listen.host', '10.0.0.1', {}, everywhere],
+  ['listen.host', '10.0.0.1', { ...bound, 'redis.listen': ':3' }, everywhere],
+  ['listen.client', '10.0.0.1:1', {}, everywhere],
+  ['listen.raft', '10.0.0.1:2', {}, everywhere],
+  ['http.rest', '127.0.0.1:3', { 'cluster.genesis': [remote] }, everywhere],
+  ['cluster.genesis', [entry], {}, everywhere],
+  ['http.metrics', '127.0.0.1:4', rest, { 'http.metrics': ':3' }],
+  ['http.allowed_hosts', ['cache.example'], rest, { 'http.allowed_hosts': [] }],
+])('keeps %s: %j beside %j, on a node that is open to the network', (key, value, others, off) => {
+  const secured = { 'tls.cert': tls.cert, 'tls.key': tls.key, 'tls.ca': tls.ca };
+  for (const open of [secured, { 'listen.insecure': true }]) {
+    const lacking = { ...open, ...others };
+    const on = { ...lacking, [key]: value };
+    expect(refusalOf(on, on)).toBeUndefined();
+    expect(refusalOf(on, lacking)).toContain(`last ran with ${key},`);
+    expect(refusalOf(on, { ...lacking, ...off })).toBeUndefined();
+    expect(refusalOf({ ...lacking, ...off }, lacking)).toBeUndefined();
+  }
+});
+
+it('accepts the loss of an address if no port opens further, and a first start with TLS', () => {
+  const open = { 'listen.insecure': true };
+  const host = { 'listen.host': '10.0.0.1' };
+  expect(refusalOf({ ...open, ...bound }, {})).toBeUndefined();
+  expect(refusalOf({ ...open, ...bound }, { ...open, ...host })).toBeUndefined();
+  expect(refusalOf({ ...open, ...host }, { ...open, ...bound })).toBeUndefined();
+  expect(refusalOf({ ...open, 'http.rest': '10.0.0.1:3' }, open)).toBeUndefined();
+  expect(refusalOf({ 'listen.client': '127.0.0.1:1' }, open)).toBeUndefined();
+});
+
+it('serves the metrics on the REST port if they have its address', () => {
+  expect(resolved({ ...rest, 'http.metrics': ':3' }).http.metrics).toBeUndefined();
+  expect(resolved({ 'http.rest': ':0', 'http.metrics': ':0' }).http.metrics).toBeDefined();
+});
+
+/** By the reason why their absence admits nobody, the node's own options that are no safeguards. */
+const harmless = {
+  'the start fails': 'tls.key tls.ca node.id',
+  'the node then has other data': 'node.data_dir',
+  'the default is the strictest value': `tls.client_auth listen.insecure http.compat
+    http.trusted_origins redis.listen redis.cluster_listen redis.sentinel_listen node.rejoin
+    cluster.keep_cluster`,
+  'only what is logged changes': `access.audit access.audit_file logging.level logging.json
+    logging.file logging.error_file logging.file_bytes_max logging.files_max`,
+  'they limit how much a client gets, or for how long': `limits.connections_max
+    limits.calls_per_connection_max limits.unary_calls_max limits.session_streams_max
+    limits.watch_streams_max limits.principals_max limits.stream_batches_max limits.stream_bytes_max
+    limits.total_bytes_max limits.output_stall_ms limits.connection_idle_ms limits.call_deadline_ms
+    limits.call_deadline_ms_max limits.idempotency_ttl_ms limits.handshakes_in_flight_max
+    limits.handshakes_per_second_max limits.handshake_ms_max limits.connection_age_ms
+    limits.streams_max limits.connection_bytes_max limits.held_bytes_max`,
+  'only replies change': `listen.advertise_client redis.advertise redis.cluster_advertise
+    redis.pubsub_counts redis.sentinel_name redis.follower_role redis.cluster_mode redis.outage_mode
+    redis.assumed_library redis.cluster_clients node.ignore_idempotency_keys node.cut_off_calls`,
+  'clients are not concerned': `node.zone node.memory_bytes node.io_threads node.leave_on_exit
+    node.drain_ms listen.advertise_raft cluster.join_addr cluster.groups cluster.wait_for_join
+    cluster.peer_wait_ms cluster.max_log_format cluster.peer_routes raft.tick_ms raft.heartbeat_ms
+    raft.stickiness_ms raft.election_ms_min raft.election_ms_max raft.election_ms_limit
+    raft.slow_sync_ms raft.spare_messages_max raft.proposal_bytes_max raft.tail_bytes_max
+    raft.snapshot_bytes raft.follower_log_bytes_max raft.segment_bytes raft.wal_bytes_max`,
+};
+
+it('knows of every option whether its absence admits more clients', () => {
+  // A replicated option that a start lacks keeps its value.
+  const local = optionKeys.filter((key) => !optionSpecs[key].replicated);
+  const classified = [
+    ...Object.keys(safeguards),
+    ...Object.values(harmless).join(' ').split(/\s+/),
+  ];
+  expect(classified.sort()).toEqual(local.sort());
 });

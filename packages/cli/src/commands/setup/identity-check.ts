@@ -1,7 +1,7 @@
 /** Checks certificates against the `tls.identities` of a cluster's directory. */
 import { join } from 'node:path';
 import { mayActAsNode, type NamedCertificate } from '@cashe/codec';
-import { examineConfig, optionSpecs, readConfigText } from '@cashe/server/config';
+import { BUILT_IN_RULES, examineConfig, optionSpecs, readConfigText } from '@cashe/server/config';
 import { mismatchText, principalOf } from '@cashe/server/operator';
 import { readCertificates } from './authority.js';
 import type { Wanted } from './certificates.js';
@@ -27,7 +27,9 @@ export function identityWarnings(directory: string, all: readonly Wanted[]): str
 function rulesIn(configFile: string): readonly string[] | undefined {
   try {
     const { source } = examineConfig(readConfigText(configFile), configFile);
-    return optionSpecs['tls.identities'].schema.safeParse(source.get('tls.identities')?.value).data;
+    const given = source.get('tls.identities')?.value;
+    const rules = optionSpecs['tls.identities'].schema.safeParse(given).data;
+    return rules?.[0] === BUILT_IN_RULES ? undefined : rules;
   } catch {
     return undefined;
   }

@@ -14,12 +14,15 @@ const pemFile = text('a file').refine((name) => !/-----BEGIN|^LS0tLS1CRUdJTi/.te
 
 /** The value of `tls.crl` that gives up the revocation list. */
 export const NO_LIST = 'none';
+/** As the only item of `tls.identities`, it gives up the rules. */
+export const BUILT_IN_RULES = 'default';
 
 const identityRules = listOf(
   'rules',
   text('a rule such as client/shop=dns:shop.example.com'),
   1,
 ).superRefine((rules, context) => {
+  if (rules.length === 1 && rules[0] === BUILT_IN_RULES) return;
   for (const [at, rule] of rules.entries()) {
     const error = ruleError(rule, rules);
     if (error === undefined) continue;
