@@ -37,7 +37,7 @@ const upgrade = blockWith('upgrading', 'cashe init');
 
 /** Runs the renewal's loop after `command`, and waits until every node has reloaded its files. */
 const reloadAfter = (command: string, reloads: number, check = 'cashe get greeting'): string =>
-  `${renewal.replace('cashe cert renew', command)}
+  `${renewal.replace('cashe cert renew --all', command)}
   for log in hosts/cashe[012]/var/log/*.log; do
     until (($(grep -c 'files read again' $log) >= ${reloads})); do sleep 0.1; done
   done
@@ -62,7 +62,7 @@ const parts = {
   // The installed copy of Cashe has all that `init` needs.
   foreign: `ssh cashe0 '/opt/cashe/current/node_modules/.bin/cashe init cashe0 other --no-program
     for id in cashe0 other; do sh cluster/hosts/$id/install.sh 2>&1; done' || true`,
-  certificates: ['renew', 'rotate-ca start', 'rotate-ca switch', 'rotate-ca finish']
+  certificates: ['renew --all', 'rotate-ca start', 'rotate-ca switch', 'rotate-ca finish']
     .map((command, at) => reloadAfter(`cashe cert ${command}`, at + 1))
     .join(''),
   // The upgrade then takes a backup with the recovered token.

@@ -48,6 +48,9 @@ it('issues and renews certificates with their names, and overwrites nothing unas
   expect(await cashe('cert create-ca', 2)).toContain('already has a CA');
   expect(await cashe('cert issue client/shop', 2)).toContain('cashe cert renew client/shop');
   expect(await cashe('cert issue client/../ca', 2)).toContain('is not node/ID');
+  for (const words of ['', ' --add-host=lb.example', ' node/a --all']) {
+    expect(await cashe(`cert renew${words}`, 2)).toContain('either name principals or pass --all');
+  }
   await cashe('cert renew node/a --add-host=lb.example');
   expect(keys().map((key, at) => key === before[at])).toEqual([true, true, false]);
   for (const name of [
@@ -91,7 +94,7 @@ it('manages certificates for tls.identities, and warns of those that they reject
       sh(`openssl x509 -noout -subject -ext subjectAltName -in cluster/${name}.crt`),
     );
   const before = names();
-  expect(await cashe('cert renew')).toMatch(/^renewed node.*\nrenewed admin.*\nInstall/);
+  expect(await cashe('cert renew --all')).toMatch(/^renewed node.*\nrenewed admin.*\nInstall/);
   for (const step of ['start', 'switch', 'finish']) await cashe(`cert rotate-ca ${step}`);
   for (const name of Object.keys(own)) verify(name);
   expect(names()).toEqual(before);
@@ -110,7 +113,7 @@ it("replaces neither another issuer's certificate nor a copy of the CA unasked",
     cp cluster/ca.crt cluster/client/cashe-ca.crt`);
   const files = () => ['client/partner.crt', 'client/partner.key', 'client/cashe-ca.crt'].map(read);
   const before = files();
-  expect(await cashe('cert renew')).toMatch(/^renewed client\/shop.*\nInstall/);
+  expect(await cashe('cert renew --all')).toMatch(/^renewed client\/shop.*\nInstall/);
   for (const step of ['start', 'switch', 'finish']) await cashe(`cert rotate-ca ${step}`);
   expect(files()).toEqual(before);
   await cashe('cert renew client/partner');
@@ -132,7 +135,7 @@ it.each(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
 
 it('gives all nodes the names that a gRPC client may check, also an added node', async () => {
   expect(await init('a=a.example b=10.0.0.2')).not.toContain('share no name');
-  await cashe('cert renew --add-host=lb.example');
+  await cashe('cert renew --all --add-host=lb.example');
   await init('c=c.example');
   const hosts = ['localhost', 'a.example', 'lb.example'].map((name) => `hostname ${name}`);
   for (const id of ['a', 'b', 'c']) {
@@ -216,7 +219,7 @@ it('puts every form of an IPv6 address into a certificate, and keeps it in a ren
   const dotted = ['2001:db8::10.1.2.3', '::ffff:10.1.2.3', '::1.2.3.4', '1:2:3:4:5:6:7.8.9.0'];
   const addresses = [...dotted, 'FD00::', '1::3:4:5:6:7:8', '1:0:0:4::8', '0001:0:3:0:5:0:7:0'];
   await cashe('cert create-ca');
-  for (const words of [`issue node/a ${addresses.join(' ')}`, 'renew']) {
+  for (const words of [`issue node/a ${addresses.join(' ')}`, 'renew --all']) {
     await cashe(`cert ${words}`);
     for (const address of addresses) verify('hosts/a/node', `-verify_ip ${address}`);
   }

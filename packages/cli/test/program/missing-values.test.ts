@@ -104,16 +104,16 @@ it('rejects every empty argument but the data of set and exec', async () => {
   expect(accepted).toEqual(['set value', 'exec command']);
 });
 
-it('has no optional argument whose absence could choose what is removed', async () => {
+it('has no optional argument whose absence widens a change', async () => {
   const optional = leaves
     .filter(({ command }) => command.registeredArguments.some(({ required }) => !required))
     .map(({ path }) => path.join(' '));
   const reads = ['config get', 'count', 'scan', 'subscribe', 'watch'];
   const takeStandardInput = ['delete-many', 'set', 'set-many', 'transaction'];
-  const needAnOptionInstead = ['clear', 'merge'];
-  const leaveAllWorking = ['cert issue', 'cert renew', 'init', 'transfer'];
+  const needAnOptionInstead = ['cert renew', 'clear', 'merge'];
+  const changeNoMore = ['cert issue', 'init', 'transfer'];
   expect(optional.sort()).toEqual(
-    [...reads, ...takeStandardInput, ...needAnOptionInstead, ...leaveAllWorking].sort(),
+    [...reads, ...takeStandardInput, ...needAnOptionInstead, ...changeNoMore].sort(),
   );
   await expectRejected(['leave', '--replace'], 'id');
 });

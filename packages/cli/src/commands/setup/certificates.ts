@@ -66,7 +66,7 @@ export function isManaged({ certificate, file }: Issued, cas: readonly X509Certi
   return !isCopyOfCa && readCertificates(file).some((one) => cas.some((ca) => isSignedBy(one, ca)));
 }
 
-/** Whether `cashe cert renew` would succeed, and replace the certificates of all nodes. */
+/** Whether `cashe cert renew --all` would succeed, and replace the certificates of all nodes. */
 export function canRenewNodes(directory: string): boolean {
   try {
     const ca = new Authority(directory).signer().certificate;

@@ -75,7 +75,7 @@ export async function init(words: readonly string[], flags: InitFlags): Promise<
   }
   if (sharedNames(nodes)?.length === 0) {
     const advice = canRenewNodes(flags.dir)
-      ? `run: cashe cert renew --add-host=${sharedName} --dir=${shellWord(flags.dir)}`
+      ? `run: cashe cert renew --all --add-host=${sharedName} --dir=${shellWord(flags.dir)}`
       : 'have their issuer replace them with certificates that all list the same host name';
     warning +=
       "Note: the nodes' certificates share no name, which plain gRPC clients need to fail over. " +

@@ -51,7 +51,8 @@ const setup: Setup = {
     return writeAll(dir, [wanted], days);
   },
   list: async ({ dir, json = false }) => list(dir, json),
-  renew: async (principals, { addHost = [], days, dir }) => {
+  renew: async (principals, { addHost = [], all = false, days, dir }) => {
+    if (all === principals.length > 0) fail('cert renew: either name principals or pass --all');
     const issued = issuedIn(dir);
     const unknown = principals.find((name) => !issued.some(({ principal }) => principal === name));
     if (unknown !== undefined)
@@ -60,9 +61,7 @@ const setup: Setup = {
     const added = addHost.map(checkedHost);
     const ca = new Authority(dir).signer().certificate;
     const wanted = issued
-      .filter((one) =>
-        principals.length === 0 ? isManaged(one, [ca]) : principals.includes(one.principal),
-      )
+      .filter((one) => (all ? isManaged(one, [ca]) : principals.includes(one.principal)))
       .map((one) =>
         one.principal.startsWith('node/')
           ? { ...one, hosts: [...new Set([...one.hosts, ...added])] }

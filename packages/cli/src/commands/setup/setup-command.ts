@@ -30,7 +30,7 @@ export interface Setup {
   list(flags: DirectoryFlag & { readonly json?: boolean }): Promise<string>;
   renew(
     principals: readonly string[],
-    flags: IssueFlags & { readonly addHost?: string[] },
+    flags: IssueFlags & { readonly addHost?: string[]; readonly all?: boolean },
   ): Promise<string>;
   rotateCa(step: RotationStep, flags: IssueFlags): Promise<string>;
 }
@@ -78,7 +78,8 @@ export function addSetupCommands(
     .action((flags: DirectoryFlag) => run((setup) => setup.list(flags)));
   issuing(cert.command('renew'))
     .description('replace certificates and their keys, keeping their names')
-    .argument('[principal...]', 'default: all')
+    .argument('[principal...]', 'required without --all')
+    .option('--all', "renew all certificates of the directory's own CA", false)
     .option(
       '--add-host <HOST>',
       "give the nodes another name or address, such as a load balancer's; may be repeated",

@@ -9,10 +9,11 @@ const usage = `Usage: cashe-postgres COMMAND [TABLE...] [OPTIONS]
 Commands:
   install     Add or update the triggers that record changed rows
   check       List the tables, and fail if one lacks its triggers
-  uninstall   Remove the triggers of the named tables, or everything
+  uninstall   Remove the triggers of the named tables, or everything with --all
   release     Invalidate every cached result of this database
 
-The default is every table that the role owns. Spell names as in SQL: shop.orders '"User"'
+By default, install and check take every table that the role owns.
+Spell names as in SQL: shop.orders '"User"'
 
 Options:
   --url URL              The database (default: DATABASE_URL, or the PG* variables)
@@ -20,6 +21,7 @@ Options:
   --key TABLE.COLUMN     With install: add a key column, and remember it; can be repeated
   --forget-key T.COLUMN  With install: remove a column that was added with --key
   --print                With install: print a migration, and do not connect
+  --all                  With uninstall: remove all triggers and the schema
   --lock-timeout-ms MS   How long to wait for a table's lock (default: ${LOCK_TIMEOUT_MS})
   -h, --help             Show this help`;
 
@@ -35,6 +37,7 @@ async function main(): Promise<boolean> {
       key: { type: 'string', multiple: true },
       'forget-key': { type: 'string', multiple: true },
       print: { type: 'boolean' },
+      all: { type: 'boolean' },
       'lock-timeout-ms': { type: 'string' },
       help: { type: 'boolean', short: 'h' },
     },
@@ -55,6 +58,10 @@ async function main(): Promise<boolean> {
     (values.print || values.role || values.key || values['forget-key'])
   ) {
     throw new Error('--print, --role, --key and --forget-key are options of install');
+  }
+  if (command !== 'uninstall' && values.all) throw new Error('--all is an option of uninstall');
+  if (command === 'uninstall' && (values.all ?? false) === tables.length > 0) {
+    throw new Error('uninstall: either name tables or pass --all');
   }
   if (command === 'release' && tables.length > 0) throw new Error('release takes no tables');
   const options = {

@@ -42,8 +42,11 @@ it('installs, checks, repairs, releases and uninstalls, without a superuser', as
   await cli(0, 'release');
   expect(await price.isHit(1)).toBe(false);
   expect(await cli(0, 'check')).toMatch(/products: tracked by id, price, code\n/);
+  for (const rest of [[], ['notes', '--all']]) {
+    expect(await cli(1, 'uninstall', ...rest)).toContain('either name tables or pass --all');
+  }
   expect(await cli(0, 'uninstall', 'notes')).toBe('notes: untracked\n');
-  await cli(0, 'uninstall');
+  await cli(0, 'uninstall', '--all');
   const left = `SELECT oid FROM pg_namespace WHERE nspname ~ 'cashe'
     UNION SELECT oid FROM pg_trigger UNION SELECT oid FROM pg_proc WHERE proname ~ 'cashe'`;
   expect(await app.sql(left)).toEqual([]);
@@ -68,14 +71,14 @@ it('names damaged objects, and the role that must own them', async () => {
   expect(report).toContain('The index cashe.log_xid is missing.');
   expect(report).toContain('The table cashe.log_state has another owner.');
   expect(await cli(1, 'install')).toMatch(/cashe.log_state must belong to app\d+/);
-  await cli(0, 'uninstall');
+  await cli(0, 'uninstall', '--all');
 });
 
 it('uninstalls the functions that have outlasted their tables and the schema', async () => {
   await cli(0, 'install', 'products');
   await cli(0, 'install', 'notes');
   await app.sql('DROP TABLE notes; DROP SCHEMA cashe CASCADE');
-  await cli(0, 'uninstall');
+  await cli(0, 'uninstall', '--all');
   expect(await app.sql("SELECT proname FROM pg_proc WHERE proname ~ 'cashe'")).toEqual([]);
 });
 
@@ -83,8 +86,8 @@ it("leaves the application's trigger alone, whose function has a similar name", 
   await app.sql(`CREATE FUNCTION cashe_log_note() RETURNS trigger LANGUAGE plpgsql
       AS $$ BEGIN RAISE 'audited'; END $$;
     CREATE TRIGGER audit AFTER INSERT ON notes FOR EACH ROW EXECUTE FUNCTION cashe_log_note()`);
-  for (const command of ['install', 'uninstall']) {
-    await cli(0, command);
+  for (const command of [['install'], ['uninstall', '--all']]) {
+    await cli(0, ...command);
     await expect(app.sql("INSERT INTO notes VALUES ('a')")).rejects.toThrow('audited');
   }
 });
@@ -126,7 +129,7 @@ it('lets a second owner install, once the first has named it', async () => {
   await app.sql('INSERT INTO bills VALUES (1)', url);
   expect(await rows('TABLE bills')).toEqual([{ id: 1 }]);
   await cli(0, 'uninstall', 'bills', '--url', url);
-  await cli(0, 'uninstall');
+  await cli(0, 'uninstall', '--all');
 });
 
 it('gives up on a busy table, and needs no lock on one that is up to date', async () => {
@@ -186,5 +189,5 @@ it("neither attracts nor drops the application's tables", async () => {
   expect(await cli(1, 'install', '--role', 'cashe')).toContain('ALTER ROLE cashe SET search_path');
   await cli(0, 'install');
   await app.sql('CREATE TABLE cashe.mine ()');
-  expect(await cli(1, 'uninstall')).toContain('move cashe.mine');
+  expect(await cli(1, 'uninstall', '--all')).toContain('move cashe.mine');
 });
