@@ -191,6 +191,30 @@ it('brings back no policy of a node whose record 0.15.0 has emptied', () => {
   expect(meta.token).toBe(3);
 });
 
+it('evicts keys without a TTL after an edit only if the edit says so', () => {
+  const meta = new MetaGroup({});
+  const evictionWith = (file: File): string => {
+    meta.start(0, file);
+    return meta.store.settings().eviction;
+  };
+  expect(evictionWith({ entriesMax: 1 })).toBe('volatile-lru');
+  expect(evictionWith({ entriesMax: 1, eviction: 'noeviction' })).toBe('noeviction');
+  expect(evictionWith({ entriesMax: 2 })).toBe('noeviction');
+  expect(evictionWith({ entriesMax: 2, eviction: 'lru' })).toBe('lru');
+  expect(evictionWith({ eviction: 'lru' })).toBe('lru');
+  expect(new MetaGroup({ entriesMax: 1 }).store.settings().eviction).toBe('lru');
+});
+
+it("admits every node that has the cluster's settings and no policy, and changes nothing", () => {
+  const meta = new MetaGroup({ entriesMax: 1, token: 1 });
+  meta.start(0, { entriesMax: 2, token: 2 });
+  for (const file of [{ entriesMax: 3 }, { token: 3 }]) meta.command(file);
+  // Node 0 has the edit, 1 has missed it, 2 has lost its disk, and 3 joins.
+  meta.records[2] = undefined;
+  for (const at of [0, 1, 2, 3]) meta.start(at, { entriesMax: 3 });
+  expect([meta.capacity, meta.token]).toEqual([3, 3]);
+});
+
 describe('the first start on data without a declaration', () => {
   it('applies no edit, because a command may have undone it', () => {
     const meta = new MetaGroup({ entriesMax: 1, defaultTtlMs: 1, token: 1 }, 24);

@@ -119,6 +119,7 @@ export class RecordingHandler implements PeerHandler {
 }
 
 export interface NodeOptions {
+  readonly scheduler?: Scheduler;
   /** The groups in which the node has a replica. The default is group 0. */
   readonly groups?: readonly number[];
   readonly clusterId?: string;
@@ -153,7 +154,7 @@ export class TestNodes {
     const identity = { nodeId, nodeUid, clientAddress: 'client:1', raftAddress: 'raft:1' };
     const transport = new PeerTransport({
       identity: { ...identity, formatVersionMax: FORMAT_VERSION, roomBytes: 0, zone: '' },
-      scheduler: realScheduler,
+      scheduler: options.scheduler ?? realScheduler,
       logger,
       tls: options.tls?.(nodeId),
       limits: { ...defaultTransportLimits, ...options.limits },
