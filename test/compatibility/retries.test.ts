@@ -1,16 +1,28 @@
-// A session knows a retry by the CRC of its batch. A node logs its commands with blanks while it
-// leads, and fills those in when it retries at another leader, which may run another release.
+// A write runs once although its tries reach different releases. Runs on dist: build first.
 import { crc32 } from 'node:zlib';
 import { freePorts, transferLeadership, waitUntil } from '@cashe/bench';
 import { blankFor, fillBlanks, OpsEncoder, omittedBytesOf, opFor, unitOf } from '@cashe/codec';
-import { expect, it } from '@jest/globals';
+import { afterEach, expect, it } from '@jest/globals';
 import { RespClient } from '../../packages/server/test/support/resp-client.js';
 import { ByHand } from '../processes/support/by-hand.js';
 import { ServerProcess } from '../processes/support/server-process.js';
+import { uniqueCalls } from './recorded-calls.js';
 import { commandOf, current, packageOf, previousRelease } from './releases.js';
 
 const WAIT_MS = 100_000;
+let hand: ByHand;
 
+afterEach(() => hand?.end());
+
+function start(config: string, id: string, checkout: string, flag: string): ServerProcess {
+  const { client, raft, dataDir } = hand.place(id);
+  const addresses = [`--listenaddr=${client}`, `--raftaddr=${raft}`];
+  const args = [config, `--id=${id}`, `--data-dir=${dataDir}`, ...addresses, flag];
+  return hand.keep(new ServerProcess(args, commandOf(checkout)));
+}
+
+// A session knows a retry by the CRC of its batch. A node logs its commands with blanks while it
+// leads, and fills those in when it retries at another leader, which may run another release.
 it('the previous release reads a forwarded batch, and finds the CRC that was logged', () => {
   const old = packageOf(previousRelease(), '@cashe/codec');
   const requests = [3, 1100, 300_000].map((size) => {
@@ -34,19 +46,16 @@ it('the previous release reads a forwarded batch, and finds the CRC that was log
 it('a large command of a deposed leader runs once when the previous release leads', async () => {
   const old = previousRelease();
   const ids = ['new', 'old1', 'old2'];
-  const hand = await ByHand.plan(...ids);
+  hand = await ByHand.plan(...ids);
   const ports = (await freePorts(ids.length)).map((port) => `127.0.0.1:${port}`);
   const others = {
     limits: { call_deadline_ms: 60_000 },
     raft: { election_ms_min: 1000, election_ms_max: 1500 },
   };
   const config = hand.founders('cashe.json', ids, {}, others);
-  const [leader, ...followers] = ids.map((id, at) => {
-    const { client, raft, dataDir } = hand.place(id);
-    const addresses = [`--listenaddr=${client}`, `--raftaddr=${raft}`, `--redisaddr=${ports[at]}`];
-    const args = [config, `--id=${id}`, `--data-dir=${dataDir}`, ...addresses];
-    return hand.keep(new ServerProcess(args, commandOf(id === 'new' ? current : old)));
-  });
+  const [leader, ...followers] = ids.map((id, at) =>
+    start(config, id, id === 'new' ? current : old, `--redisaddr=${ports[at]}`),
+  );
   const leaderAt = async (id: string) => (await hand.status(id)).groups[0]?.leader?.nodeId ?? '';
   const until = (what: string, holds: () => Promise<boolean>) =>
     waitUntil(what, WAIT_MS, async () => (await holds()) || undefined);
@@ -76,6 +85,27 @@ it('a large command of a deposed leader runs once when the previous release lead
     expect(await port.call('STRLEN', 'key')).toBe(20_000);
   } finally {
     port?.close();
-    await hand.end();
   }
+}, 600_000);
+
+it('runs a call with an idempotency key once, in whichever release and log format', async () => {
+  const old = previousRelease();
+  const ids = ['a', 'b'];
+  const callsOf = (name: string, id: string) => uniqueCalls(hand.place(id).client, name);
+  hand = await ByHand.plan(...ids);
+  const limits = { limits: { idempotency_ttl_ms: 600_000 } };
+  const config = hand.founders('cashe.json', ids, {}, limits);
+  const run = (id: string, checkout: string) => start(config, id, checkout, '--groups=2');
+  const nodes = [run('a', old), run('b', current)];
+  await Promise.all(nodes.map((node) => node.serves()));
+  const first = await callsOf('first', 'a');
+  const second = await callsOf('second', 'b');
+  expect(await callsOf('first', 'b')).toEqual(first);
+  expect(await callsOf('second', 'a')).toEqual(second);
+
+  await nodes[0].stop();
+  await run('a', current).logged('membership record of this node updated');
+  expect(await callsOf('first', 'a')).toEqual(first);
+  expect(await callsOf('second', 'b')).toEqual(second);
+  expect(await callsOf('third', 'a')).toEqual(await callsOf('third', 'b'));
 }, 600_000);
