@@ -73,6 +73,43 @@ describe('the paths of the HTTP cache', () => {
     expect(named.namesRoute(path, path, parameters)).toBe(expected);
   });
 
+  it('name no route that has a literal where the pattern has a parameter', () => {
+    const three = <T>(one: fc.Arbitrary<T>) => fc.tuple(one, one, one);
+    const names = fc.shuffledSubarray([':a', ':b', ':c'], { minLength: 3 });
+    const shape = fc.tuple(names, three(fc.boolean()));
+    const values = three(fc.constantFrom('me', '@me', '7', 'v7'));
+    let [shared, doubtful] = [0, 0];
+    const property = fc.property(values, shape, shape, (segments, ...shapes) => {
+      const [pattern, route] = shapes.map(([name, isNamed]) =>
+        segments.map((segment, at) => (isNamed[at] ? name[at] : segment)),
+      );
+      // The route has `@:a` for the segment `@me`.
+      const params = Object.fromEntries(
+        route.flatMap((one, at) =>
+          one[0] === ':' ? [[one[1], segments[at].replace('@', '')]] : [],
+        ),
+      );
+      const path = `/${segments.join('/')}`;
+      const isShared = new Paths([`/${pattern.join('/')}`]).namesRoute(path, path, [params]);
+      const isPrivate = pattern.some((one, at) => one[0] === ':' && route[at][0] !== ':');
+      const isSpelled = pattern.every(
+        (one, at) => one[0] !== ':' || params[one[1]] === segments[at],
+      );
+      if (isShared) shared++;
+      if (isPrivate && isSpelled) doubtful++;
+      expect(isShared && isPrivate).toBe(false);
+    });
+    fc.assert(property, { numRuns: 3_000 });
+    expect(Math.min(shared, doubtful)).toBeGreaterThan(10);
+  });
+
+  it.each([
+    ['/v1/items/:id', '/v1/items/1', { id: '1' }],
+    ['/orgs/:org/users/:id', '/orgs/7/users/7', { org: '7', id: '7' }],
+  ])('take %s for the route of %s', (pattern, path, params) => {
+    expect(new Paths([pattern]).namesRoute(path, path, [params])).toBe(true);
+  });
+
   it('name the routes of a request only if they name each, and one has responded', () => {
     const names = (path: string, ...routes: object[][]) => named.namesRoutes(path, path, routes);
     expect(names('/items/me', [{ id: 'me' }], [{ id: 'me' }])).toBe(true);

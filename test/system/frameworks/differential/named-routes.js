@@ -16,7 +16,10 @@ import Fastify from 'fastify';
 import Koa from 'koa';
 
 const cashe = await connect(process.env.CASHE_URL, { timeoutMs: 100_000 });
-const paths = ['/users/:id', '/shops/:shop/items/:id', '/tags/:id', '/passed/:id', '/both/:id'];
+const paths = [
+  ...['/users/:id', '/shops/:shop/items/:id', '/tags/:id', '/passed/:id', '/both/:id'],
+  ...['/orgs/me/users/:id', '/mixed/all/:id'],
+];
 const visitors = new AsyncLocalStorage();
 const own = () => `for ${visitors.getStore()}`;
 const shared = () => 'for all';
@@ -28,10 +31,12 @@ const routes = {
   '/shops/mine/items/:id': own,
   '/shops/:shop/items/:id': shared,
   '/tags/:name': own,
+  '/orgs/:id/users/me': own,
 };
 const urls = ['/users/me', '/users/7', '/shops/mine/items/7', '/shops/é/items/7', '/tags/7'];
-/** The named route passes the first on. For the second, a private route runs too. */
-const chainedUrls = ['/passed/me', '/both/me'];
+urls.push('/orgs/me/users/me');
+/** The named route passes the first on. For the others, a private route runs too. */
+const chainedUrls = ['/passed/me', '/both/me', '/mixed/all/me'];
 
 async function express(name, options, isInMount) {
   const { default: create } = await import(name);
@@ -45,10 +50,29 @@ async function express(name, options, isInMount) {
     app.use(mount, router);
   }
   const sendOwn = (_request, response) => response.send(own());
-  if (isInMount) app.use(['/passed', '/both'], cache);
+  if (isInMount) app.use(['/passed', '/both', '/mixed'], cache);
   app.get('/passed/:id', passOn).use('/passed/:id', sendOwn);
   app.get('/both/me', passOn).get('/both/:id', sendOwn);
+  app.get('/mixed/:id/me', passOn).get('/mixed/all/:id', sendOwn);
   return app;
+}
+
+/** The cache is a middleware of each route that responds. `/both/me` has run before it. */
+async function inRoutes(name, options) {
+  const { default: create, Hono } = await import(name);
+  const isExpress = name.startsWith('express');
+  const { expressCache, honoCache, koaCache } = adapters;
+  const cache = (isExpress ? expressCache : Hono ? honoCache : koaCache)(cashe, options);
+  const router = isExpress ? create() : Hono ? new Hono() : new Router();
+  router.get('/both/me', passOn);
+  for (const [route, handle] of Object.entries({ ...routes, '/both/:id': own })) {
+    router.get(route, cache, (context, response) => {
+      if (isExpress) return response.send(handle());
+      return Hono ? context.text(handle()) : Object.assign(context, { body: handle() });
+    });
+  }
+  if (isExpress) return router;
+  return Hono ? getRequestListener(router.fetch) : new Koa().use(router.routes()).callback();
 }
 
 async function hono(name, options) {
@@ -56,11 +80,11 @@ async function hono(name, options) {
   app.use('/users/:id', passOn);
   for (const [route, handle] of Object.entries(routes)) app.get(route, (c) => c.text(handle()));
   app.get('/passed/:id', passOn).notFound((c) => c.text(own(), 200));
-  app.get('/both/me', async (c, next) => {
+  app.on('GET', ['/both/me', '/mixed/:id/me'], async (c, next) => {
     await next();
     c.res = c.text(own());
   });
-  app.get('/both/:id', (c) => c.text(shared()));
+  app.on('GET', ['/both/:id', '/mixed/all/:id'], (c) => c.text(shared()));
   return getRequestListener(app.fetch);
 }
 
@@ -81,6 +105,11 @@ async function nest(options, ...platform) {
 }
 
 const apps = {
+  // These come first, so that the first request finds Express's layers unwrapped.
+  routesOfExpress: (options) => inRoutes('express', options),
+  routesOfExpress4: (options) => inRoutes('express4', options),
+  routesOfHono: (options) => inRoutes('hono', options),
+  routesOfKoa: (options) => inRoutes('koa', options),
   express: (options) => express('express', options, false),
   express4: (options) => express('express4', options, false),
   inMount: (options) => express('express', options, true),
@@ -100,8 +129,10 @@ const apps = {
       router.get(route, (context) => Object.assign(context, { body: handle() }));
     const sendOwn = (context) => Object.assign(context, { body: own() });
     router.get('/passed/:id', passOn);
-    router.get('/both/me', (context, next) => next().then(() => sendOwn(context)));
-    router.get('/both/:id', (context) => Object.assign(context, { body: shared() }));
+    for (const route of ['/both/me', '/mixed/:id/me'])
+      router.get(route, (context, next) => next().then(() => sendOwn(context)));
+    for (const route of ['/both/:id', '/mixed/all/:id'])
+      router.get(route, (context) => Object.assign(context, { body: shared() }));
     const app = new Koa().use(adapters.koaCache(cashe, options));
     return app.use(router.routes()).use(sendOwn).callback();
   },
@@ -126,7 +157,8 @@ for (const [name, start] of Object.entries(apps)) {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const withHits = new Set();
   const hasNext = !/^(nest|fastify|fetch)/.test(name);
-  for (const url of hasNext ? [...urls, ...chainedUrls] : urls) {
+  const chained = name.startsWith('routesOf') ? ['/both/me'] : chainedUrls;
+  for (const url of hasNext ? [...chained, ...urls] : urls) {
     for (const visitor of 'abc') {
       const target = `http://127.0.0.1:${server.address().port}${url}`;
       const response = await fetch(target, { headers: { 'x-real-ip': visitor } });

@@ -30,29 +30,37 @@ const listeners = new WeakMap<object, () => void>();
 /** Outermost first. All requests are followed, because the cache may be inside a mount. */
 const openLayers = new WeakMap<object, OpenLayer[]>();
 const enteredRoutes = new WeakMap<object, EnteredRoute[]>();
+/** Requests seen before their first route. The others began before the methods were wrapped. */
+const fullyFollowed = new WeakSet<object>();
 const wrapped = new WeakSet<object>();
 
 /** Calls `onError` if Express passes an error on, to handlers that may respond with 200. */
 export function followLayers(request: Request, params: unknown, onError: () => void): void {
   listeners.set(request, onError);
-  if (!openLayers.has(request))
-    enter(request, { next: request.next, params, route: request.route });
+  notice(request);
+  if (!openLayers.has(request)) enter(request, { next: request.next, params, route: undefined });
   // So far, a route with a wildcard has served as middleware.
   const routes = enteredRoutes.get(request)?.filter(({ path }) => !String(path).includes('*'));
   enteredRoutes.set(request, routes ?? []);
   // In Express 4, reading `router` throws.
-  const layer: unknown = (request.app?._router ?? request.app?.router)?.stack?.[0];
+  const router = request.app?._router ?? request.app?.router;
+  const layer: unknown = router?.stack?.[0];
   const prototype = layer && Object.getPrototypeOf(layer);
   if (!prototype || wrapped.has(prototype)) return;
   wrapped.add(prototype);
+  precede(ownerOf(router, 'handle'), ['handle'], (_router, entering) => notice(entering));
   precede(prototype, ERROR_METHODS, (_layer, _error, failed) => listeners.get(failed)?.());
   precede(prototype, REQUEST_METHODS, ({ route }, entering, _response, next) =>
     enter(entering, { next, params: assignedParamsOf(entering), route }),
   );
 }
 
-/** The parameters of each route that has run. Empty if the last one has passed the request on. */
+/**
+ * The parameters of each route that has run. Empty if the last one has passed the request on, or if
+ * one may have run unseen.
+ */
 export function routesOf(request: Request): unknown[][] {
+  if (!fullyFollowed.has(request)) return [];
   const routes = (enteredRoutes.get(request) ?? []).map(({ parameters }) => parameters);
   if (routes.length > 0 && !openLayers.get(request)?.some(({ route }) => route)) return [];
   return [...routes, routeParametersOf(request)];
@@ -64,6 +72,11 @@ function routeParametersOf(request: Request): unknown[] {
   const current = assignedParamsOf(request);
   // Other parameters come from a router whose layers are not followed.
   return current === undefined || known.includes(current) ? known : [current];
+}
+
+/** Express never resets `route`, so no route has run while it is undefined. */
+function notice(request: Request): void {
+  if (Object.getOwnPropertyDescriptor(request, 'route') === undefined) fullyFollowed.add(request);
 }
 
 /** A router calls one layer at a time, so its earlier layer has ended, with all inside it. */
@@ -81,6 +94,11 @@ function enter(request: object, layer: OpenLayer): void {
 /** Skips the getter that watches the handler's reads, and stays until a router assigns `params`. */
 function assignedParamsOf(request: object): unknown {
   return Object.getOwnPropertyDescriptor(request, 'params')?.value;
+}
+
+function ownerOf(object: object, name: string): object {
+  const parent = Object.getPrototypeOf(object);
+  return parent !== null && name in parent ? ownerOf(parent, name) : object;
 }
 
 function precede(prototype: Untyped, names: string[], run: (...args: Untyped[]) => void): void {

@@ -26,9 +26,10 @@ export interface KoaContext {
 
 /** A layer of @koa/router: a route, or middleware if it has no methods. */
 interface Layer {
-  readonly path: unknown;
   readonly methods: readonly string[];
   readonly stack: Handler[];
+  captures?(path: string): unknown;
+  params?(path: string, captures: unknown, params: object): unknown;
 }
 
 export interface KoaCacheOptions<Context> extends AppCacheOptions<Context> {
@@ -74,10 +75,10 @@ export function koaCache<Context extends KoaContext = Untyped>(
           if (isRunning && isOuterMiddleware(req)) recording.reject('preempted');
           return setHeader.call(res, name, value);
         };
-        recording.inputs.during(false, () => followRoutes(context));
+        const routesOf = recording.inputs.during(false, () => followRoutes(context));
         const result = await next();
         isRunning = false;
-        const routes = recording.inputs.during(false, () => routesOf(context));
+        const routes = recording.inputs.during(false, routesOf);
         if (!cache.paths.namesRoutes(...paths, routes)) recording.reject('route');
         record(context, recording, options.rawJson === true);
         return result;
@@ -93,15 +94,29 @@ export function koaCache<Context extends KoaContext = Untyped>(
   return Object.assign(middleware, cache.methods);
 }
 
-/** A router assigns `router` once it has listed the layers that match, and before it calls them. */
-function followRoutes(context: KoaContext): void {
+/**
+ * Returns a function that gives the parameters of each route up to the one that has responded. A
+ * router assigns `router` once it has listed the layers that match, and before it calls them.
+ */
+function followRoutes(context: KoaContext): () => unknown[][] {
+  // `params` mixes the parameters of all routes, so each route parses the path again.
+  const parameters = new Map<Layer, unknown>();
   let router: unknown = Reflect.get(context, 'router');
   const set = (next: unknown): void => {
     router = next;
-    for (const { stack } of matchedRoutesOf(context)) followHandler(stack, stack.length - 1);
+    const path: string = Reflect.get(context, 'path');
+    for (const route of matchedRoutesOf(context).filter((one) => !parameters.has(one))) {
+      followHandler(route.stack, route.stack.length - 1);
+      parameters.set(route, route.params?.(path, route.captures?.(path), {}));
+    }
   };
   set(router);
   Object.defineProperty(context, 'router', { configurable: true, get: () => router, set });
+  return () => {
+    const routes = matchedRoutesOf(context);
+    const last = routes.findLastIndex(({ stack }) => stack.at(-1) === responderOf(context));
+    return routes.slice(0, last + 1).map((route) => [parameters.get(route)]);
+  };
 }
 
 function matchedRoutesOf(context: KoaContext): Layer[] {
@@ -110,17 +125,6 @@ function matchedRoutesOf(context: KoaContext): Layer[] {
   return matched.filter(
     (layer) => layer?.stack?.[0] && layer.methods?.includes(context.req.method),
   );
-}
-
-/** The parameters of each route up to the one that has responded. `params` mixes those of all. */
-function routesOf(context: KoaContext): unknown[][] {
-  const routes = matchedRoutesOf(context);
-  const last = routes.findLastIndex(({ stack }) => stack.at(-1) === responderOf(context));
-  const { params }: Untyped = context;
-  return routes.slice(0, last + 1).map(({ path }) => {
-    const names = String(path).match(/(?<=:)\w+/g) ?? [];
-    return [Object.fromEntries(names.map((name) => [name, params?.[name]]))];
-  });
 }
 
 function record(context: KoaContext, recording: Recording, isRaw: boolean): void {

@@ -23,13 +23,13 @@ export function isPathList(value: unknown): boolean {
  */
 export class Paths {
   readonly #any: RegExp;
-  readonly #patterns: readonly { readonly path: RegExp; readonly names: readonly string[] }[];
+  readonly #patterns: readonly { readonly path: RegExp; readonly segments: readonly string[] }[];
 
   constructor(patterns: readonly string[]) {
-    this.#any = new RegExp(`^(?:${patterns.map((one) => sourceOf(one, '[^/]+')).join('|')})$`);
+    this.#any = new RegExp(`^(?:${patterns.map(sourceOf).join('|')})$`);
     this.#patterns = patterns.map((pattern) => ({
-      path: new RegExp(`^${sourceOf(pattern, '([^/]+)')}$`),
-      names: pattern.match(/(?<=:)\w+/g) ?? [],
+      path: new RegExp(`^${sourceOf(pattern)}$`),
+      segments: pattern.split('/'),
     }));
   }
 
@@ -42,14 +42,19 @@ export class Paths {
   /**
    * Whether a pattern names the route that has these `parameters`: each `:name` must be one of
    * them, with its segment as the value. So `/users/:id` does not name the route `/users/me`.
+   * Parameters have no position, so their values must not be in the rest of the path too: in
+   * `/orgs/me/users/me`, `id` may come from either segment.
    */
   namesRoute(sent: string, routed: string, parameters: readonly unknown[]): boolean {
     const whole = wholePathOf(sent, routed);
-    return this.#patterns.some(({ names, path }) => {
-      const segments = path.exec(whole)?.slice(1);
-      return segments?.every((segment, at) =>
-        parameters.some((params) => isSpelled(Object(params)[names[at]!], segment)),
-      );
+    const values = whole.split('/').map((segment) => decoded(segment));
+    return this.#patterns.some(({ path, segments }) => {
+      if (!path.test(whole)) return false;
+      const rest = wordsOf(values.filter((_, at) => !segments[at]?.startsWith(':')).join('/'));
+      const hasParameter = (name: string, value: string): boolean =>
+        !rest.includes(wordsOf(value)) &&
+        parameters.some((params) => isSpelled(Object(params)[name], value));
+      return segments.every((one, at) => one[0] !== ':' || hasParameter(one.slice(1), values[at]!));
     });
   }
 
@@ -63,10 +68,10 @@ export class Paths {
   }
 }
 
-function sourceOf(pattern: string, segment: string): string {
+function sourceOf(pattern: string): string {
   return encoded(pattern)
     .replace(/[.$^|]/g, '\\$&')
-    .replace(/:\w+/g, segment)
+    .replace(/:\w+/g, '[^/]+')
     .replace('*', '.+');
 }
 
@@ -80,9 +85,14 @@ function wholePathOf(sentTarget: string, routedTarget: string): string {
   return routed.startsWith('/') && sent.endsWith(routed) ? sent : routed;
 }
 
-/** Routers decode a parameter, and a schema may turn it into a number. */
+/** Puts slashes around each word, because a parameter may be a part of a segment, as in `@:id`. */
+function wordsOf(text: string): string {
+  return `/${text}/`.replace(/[^\p{L}\p{N}/]/gu, '/$&/');
+}
+
+/** A schema may turn a parameter into a number. */
 function isSpelled(value: unknown, segment: string): boolean {
-  return /^(string|number|bigint|boolean)$/.test(typeof value) && `${value}` === decoded(segment);
+  return /^(string|number|bigint|boolean)$/.test(typeof value) && `${value}` === segment;
 }
 
 /** Spells a pattern as browsers send it. */
