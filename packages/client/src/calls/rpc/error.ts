@@ -106,6 +106,8 @@ export function codeOf({ status, message, metadata }: RpcError): CasheErrorCode 
 /** True if another node, or the same one later, may succeed. */
 export function isTransient(error: RpcError): boolean {
   if (error instanceof RouteError) return true;
+  // A command's reply ends the call, as in a batch. A script's is recorded, and so would recur.
+  if (error.metadata['cashe-reason'] === 'TRYAGAIN') return false;
   return ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'CLUSTER_MISMATCH'].includes(codeOf(error));
 }
 

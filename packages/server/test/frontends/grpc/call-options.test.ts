@@ -396,3 +396,22 @@ it.each([
   // A slow machine can need longer for the write than a lease lasts.
   await until(hasPassed);
 });
+
+it.each([
+  ['TRYAGAIN', 'UNAVAILABLE'],
+  ['OOM', 'RESOURCE_EXHAUSTED'],
+  ['NOPERM', 'PERMISSION_DENIED'],
+  ['REPLYLOST', 'INVALID_ARGUMENT'],
+])('reports a script that only returns %s as %s in every form', async (reply, code) => {
+  const { scripts } = await open();
+  const reason = reply === 'NOPERM' ? code : reply;
+  const script = `${readAll} return redis.error_reply('${reply} sold out')`;
+  for (const count of [1, 8]) {
+    const keys = Array.from({ length: count }, (_, at) => `failing:${at}`);
+    for (const options of [{}, { metadata }, { retry: false }]) {
+      const error = await scripts.eval({ script, keys }, options).catch((thrown) => thrown);
+      const seen = [options, error.code, error.reason, error.outcome];
+      expect(seen).toEqual([options, code, reason, 'notCommitted']);
+    }
+  }
+});
