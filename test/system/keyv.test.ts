@@ -5,6 +5,7 @@ import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { ClusterProcess } from '@cashe/bench';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { expectCallOrder } from '../../packages/integrations/keyv/test/support/call-order.js';
 import { expectNoHiddenFailure } from '../../packages/integrations/keyv/test/support/failures.js';
 import { expectLikeMap } from '../../packages/integrations/keyv/test/support/map-model.js';
 import { lockNewestLibraries } from '../../tools/bench/test/support/newest-libraries.js';
@@ -74,11 +75,6 @@ const setups = {
     (store) => {
       const [setup] = /new Cacheable\(.*?\)(?=`)/.exec(readme);
       const cache = new Function('Cacheable', 'store', `return ${setup}`)(Cacheable, store);
-      // cacheable catches the errors of these calls, and returns false.
-      for (const name of ['set', 'setMany']) {
-        const write = cache[name].bind(cache);
-        cache[name] = async (...args) => (await write(...args)) || Promise.reject(new Error(name));
-      }
       return Object.assign(cache, { wrap: store.wrap });
     },
 };
@@ -97,6 +93,12 @@ it.each([
   const inMemory = new (await import('@cashe/testing')).TestCluster();
   const open = setups[library.replace(/\d+$/, '')](installed(library));
   await expectNoHiddenFailure(inMemory, createKeyv, open).finally(() => inMemory.close());
+});
+
+it.each(majors)('keeps the order of calls under Keyv %s', async (_, installedAs) => {
+  const { createKeyv } = await withKeyv(installedAs);
+  const inMemory = new (await import('@cashe/testing')).TestCluster();
+  await expectCallOrder(inMemory.connect(), createKeyv).finally(() => inMemory.close());
 });
 
 it.each(majors)('behaves like a Map through failovers under Keyv %s', async (_, installedAs) => {
@@ -139,8 +141,8 @@ it.each(majors)('conforms and type-checks under Keyv %s', async (major, installe
     createCache().wrap = createKeyv(connection, { ttl: 1 }).wrap;
     export const instances: Keyv<number>[] = [
       createKeyv<number>(connection, { namespace: 'n', ttl: 1 }),
-      new Keyv<number>(new KeyvCashe(connection)),
-      new Keyv<number>({ store: new KeyvCashe(connection) }),
+      new Keyv<number>(new KeyvCashe(connection, { throwOnErrors: false })),
+      new Keyv<number>({ store: new KeyvCashe(connection, { throwOnErrors: false }) }),
     ];`,
   );
   const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node'];

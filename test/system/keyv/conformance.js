@@ -14,6 +14,7 @@ const connection = { endpoints: process.env.CASHE_ENDPOINTS.split(','), timeoutM
 const client = await connect(connection);
 after(() => client.close());
 const ttl = 600_000;
+const adapter = () => new KeyvCashe(client, { throwOnErrors: false });
 
 // The suite is written for Keyv 5. These tests assert behavior of Keyv itself that 6 changed.
 const onlyKeyv5 = new Set([
@@ -38,8 +39,8 @@ const runner = {
   },
 };
 
-describe('@keyv/test-suite', () => keyvTestSuite(runner, Keyv, () => new KeyvCashe(client)));
-describe('iterators', () => keyvIteratorTests(runner, Keyv, () => new KeyvCashe(client)));
+describe('@keyv/test-suite', () => keyvTestSuite(runner, Keyv, () => adapter()));
+describe('iterators', () => keyvIteratorTests(runner, Keyv, () => adapter()));
 
 it('opens and closes its own connection, and stores the same keys under both versions', async () => {
   const keyv = createKeyv(connection, { namespace: 'own', ttl: Infinity });
@@ -102,7 +103,7 @@ it('reports an outage on every call, and emits each failure once', async (t) => 
 });
 
 it('iterates over its own namespace only', async () => {
-  const open = (namespace) => new Keyv({ store: new KeyvCashe(client), namespace });
+  const open = (namespace) => new Keyv({ store: adapter(), namespace });
   const [own, other] = [open('listed'), open('listed-not')];
   await own.clear();
   await Promise.all([own.set('k', 'own'), other.set('k', 'other')]);
@@ -113,7 +114,7 @@ it('iterates over its own namespace only', async () => {
 
 it('rejects a second namespace on one store', () => {
   for (const first of [{ namespace: 'sessions' }, {}]) {
-    const store = new KeyvCashe(client);
+    const store = adapter();
     new Keyv({ store, ...first });
     expect(() => new Keyv({ store, namespace: 'pages' })).toThrow('serves one namespace');
   }
@@ -138,6 +139,14 @@ it('serves cache-manager', async () => {
   expect(await client.has('keyv:manager:k')).toBe(true);
 });
 
+it("lets no mset of cache-manager's nonBlocking undo a later del", async () => {
+  const store = createKeyv(client, { namespace: 'unawaited', ttl });
+  const cache = createCache({ stores: [store], nonBlocking: true });
+  await cache.mset(['deleted', 'kept'].map((key) => ({ key, value: 1 })));
+  await cache.del('deleted');
+  expect([await cache.get('kept'), await cache.get('deleted')]).toEqual([1, undefined]);
+});
+
 it('serves cacheable', async () => {
   const { Cacheable } = await import(isKeyv6 ? 'cacheable' : 'cacheable2');
   const primary = () => createKeyv(client, { namespace: 'layered', ttl });
@@ -146,12 +155,12 @@ it('serves cacheable', async () => {
   expect(await client.ttl('keyv:layered:k')).toBeGreaterThan(0);
 });
 
-it('takes a TTL of 0 in wrap as Keyv does in set', async () => {
+it('keeps no result of wrap with a TTL of 0, whatever set does', async () => {
   const keyv = createKeyv(client, { namespace: 'zero', ttl });
   await keyv.clear();
   await keyv.set('set', 1, 0);
   expect(await keyv.wrap('wrap', () => 1, 0)).toBe(1);
-  expect(await keyv.hasMany(['set', 'wrap'])).toEqual([!isKeyv6, !isKeyv6]);
+  expect(await keyv.hasMany(['set', 'wrap'])).toEqual([!isKeyv6, false]);
   // As the store's default, 0 means "no TTL" in both versions.
   await createKeyv(client, { namespace: 'zero', ttl: 0 }).wrap('default', () => 1);
   expect(await keyv.has('default')).toBe(true);

@@ -1,27 +1,64 @@
 import { checkedOptions } from '@cashe/engine/api';
 import { Keyv, type KeyvOptions } from 'keyv';
+import { CallOrder } from './call-order.js';
 import { invalid, type KeyvCasheOptions, ofCreateKeyv } from './options.js';
 import { type Connection, KeyvCashe } from './store.js';
-import { type Wrap, wrapOf } from './wrap.js';
+import { adapterKey, type KeyvFormat, type Wrap, wrapOf } from './wrap.js';
 
 export type KeyvWithWrap<Value = unknown> = Keyv<Value> & { readonly wrap: Wrap };
 
-interface CreateOptions extends KeyvCasheOptions, Omit<KeyvOptions, 'store' | 'ttl'> {
+interface CreateOptions
+  extends KeyvCasheOptions,
+    Omit<KeyvOptions, 'store' | 'ttl' | 'throwOnErrors'> {
   /** The default TTL in milliseconds, or Infinity for data that never expires. */
   readonly ttl: number;
 }
 
+/** The methods of Keyv 5 and 6 that take a key, or a list of keys or entries. */
+const KEYED_METHODS = ['get', 'getRaw', 'has', 'set', 'setRaw', 'delete'];
+const LIST_METHODS = ['getMany', 'getManyRaw', 'hasMany', 'setMany', 'setManyRaw', 'deleteMany'];
+
 /** Adds what depends on the Keyv instance, which the store itself does not know. */
 class StoreOfInstance extends KeyvCashe {
+  readonly #order = new CallOrder();
+
   attach(keyv: Keyv): Wrap {
     if (keyv.ttl === Number.POSITIVE_INFINITY) this.defaultTtlMs = null;
-    return wrapOf(keyv, async (key) => [await this.connect(), this.prefix() + key]);
+    keepOrder(keyv, this.#order);
+    return wrapOf(keyv, async (key) => {
+      await this.#order.after(key);
+      return [await this.connect(), this.prefix() + key];
+    });
+  }
+
+  override async clear(): Promise<void> {
+    await this.#order.clear(() => super.clear());
+  }
+
+  protected override storedKey(key: string): string {
+    this.#order.arrive();
+    return super.storedKey(key);
+  }
+}
+
+function keepOrder(keyv: KeyvFormat, order: CallOrder): void {
+  const keyOf = (item: unknown): string => adapterKey(keyv, String(Object(item).key ?? item));
+  for (const name of [...KEYED_METHODS, ...LIST_METHODS, 'clear', 'disconnect']) {
+    const method: unknown = Reflect.get(keyv, name);
+    if (typeof method !== 'function') continue;
+    const [takesKey, takesList] = [KEYED_METHODS.includes(name), LIST_METHODS.includes(name)];
+    Reflect.set(keyv, name, (...args: unknown[]): Promise<unknown> => {
+      const call = (): Promise<unknown> => Reflect.apply(method, keyv, args);
+      // Given a list, `get`, `has` and `delete` call the method for lists.
+      if (takesKey && Array.isArray(args[0])) return call();
+      return order.run(takesKey || takesList ? [args[0]].flat().map(keyOf) : undefined, call);
+    });
   }
 }
 
 /**
  * Returns a Keyv instance backed by Cashe, with a `wrap` that keeps invalidations final. Its other
- * calls reject if they fail, where a plain Keyv instance may report a miss or return false.
+ * calls keep their order on each key, and reject if they fail. A plain Keyv instance does neither.
  */
 export function createKeyv<Value = unknown>(
   connection: Connection | undefined,
@@ -34,8 +71,9 @@ export function createKeyv<Value = unknown>(
         'or { ttl: Infinity } for data that never expires and is not evicted',
     );
   }
-  const store = new StoreOfInstance(connection, { keyPrefix });
-  const throwOnErrors = Reflect.get(keyvOptions, 'throwOnErrors') !== false;
+  // The instance, and not its store, makes failed calls reject.
+  const store = new StoreOfInstance(connection, { keyPrefix, throwOnErrors: false });
+  const throwOnErrors = keyvOptions.throwOnErrors !== false;
   // `throwOnErrors` and `useKeyPrefix` make Keyv 5 behave like Keyv 6, which ignores them. The
   // explicit namespace makes both versions use the same keys.
   const keyv = new Keyv<Value>({

@@ -1,9 +1,11 @@
 import { CasheError } from '@cashe/client';
-import { type OptionTable, rule } from '@cashe/engine/api';
+import { type OptionTable, oneOf, rule } from '@cashe/engine/api';
 
 export interface KeyvCasheOptions {
   /** Precedes every key, and so limits what `clear` can delete; default `keyv:`. */
   readonly keyPrefix?: string | undefined;
+  /** With `false`, Keyv may report a failed call as a miss or `false`. `KeyvCashe` needs that. */
+  readonly throwOnErrors?: boolean | undefined;
 }
 
 const keyPrefix = rule('a non-empty string', (text) => typeof text === 'string' && text !== '');
@@ -14,7 +16,7 @@ const loads = [
 
 export const ofStore: OptionTable = {
   name: 'KeyvCashe',
-  rules: { keyPrefix },
+  rules: { keyPrefix, throwOnErrors: oneOf(true, false) },
   example: "{ keyPrefix: 'shop:' }",
   places: [loads, [/^((default)?ttl\w*|namespace)$/i, 'give Keyv the option ttl or namespace']],
 };

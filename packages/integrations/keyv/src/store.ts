@@ -41,11 +41,18 @@ export class KeyvCashe extends EventEmitter {
   /** Connects on first use; by default to `CASHE_URL` or `localhost:3000`. */
   constructor(connection: Connection = {}, options: KeyvCasheOptions = {}) {
     super();
-    const { keyPrefix = 'keyv:' } = checkedOptions(options, ofStore);
+    const { keyPrefix = 'keyv:', throwOnErrors } = checkedOptions(options, ofStore);
     const isObject = typeof connection === 'object' && connection !== null;
     if (isObject ? 'then' in connection : typeof connection !== 'string') {
       throw invalid(
         'KeyvCashe takes a URL, the options of connect(), or a client (await it first)',
+      );
+    }
+    // An adapter gets no reference to its Keyv instance, so it can neither check nor change that.
+    if (throwOnErrors !== false) {
+      throw invalid(
+        'a Keyv instance on a KeyvCashe can hide a failed write: use createKeyv(url, { ttl }) in ' +
+          'its place, or accept that with new KeyvCashe(url, { throwOnErrors: false })',
       );
     }
     this.#connection = connection instanceof URL ? connection.href : connection;
@@ -65,7 +72,7 @@ export class KeyvCashe extends EventEmitter {
     if (name !== this.#namespace && this.listenerCount('error') > this.#listenersOfFirst) {
       throw invalid(
         'a KeyvCashe serves one namespace: give each Keyv instance its own, ' +
-          'as in new Keyv({ store: new KeyvCashe(client), namespace })',
+          'as in createKeyv(client, { namespace, ttl })',
       );
     }
     this.#namespace = name;
@@ -83,8 +90,8 @@ export class KeyvCashe extends EventEmitter {
   }
 
   async get<Value = string>(key: string): Promise<Value | undefined> {
-    const stored = this.prefix() + key;
     try {
+      const stored = this.storedKey(key);
       return unexpired(await (await this.connect()).get(stored, readText)) as Value | undefined;
     } catch (error) {
       // Keyv 5 emits `error` for failed writes but not for failed reads, so emit it here.
@@ -94,13 +101,13 @@ export class KeyvCashe extends EventEmitter {
   }
 
   async getMany<Value = string>(keys: readonly string[]): Promise<(Value | undefined)[]> {
-    const stored = keys.map((key) => this.prefix() + key);
+    const stored = keys.map((key) => this.storedKey(key));
     const entries = await (await this.connect()).getMany(stored, readText);
     return entries.map(unexpired) as (Value | undefined)[];
   }
 
   async has(key: string): Promise<boolean> {
-    const stored = this.prefix() + key;
+    const stored = this.storedKey(key);
     return (await this.connect()).has(stored, failClosed);
   }
 
@@ -110,11 +117,11 @@ export class KeyvCashe extends EventEmitter {
 
   /** `ttl` is in milliseconds. */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    const [stored, entry] = [this.prefix() + key, serialized(value)];
+    const [stored, entry] = [this.storedKey(key), serialized(value)];
+    const client = await this.connect();
     // A negative TTL means that the entry has expired already.
-    if (ttl !== undefined && ttl < 0) await this.delete(key);
-    else
-      await (await this.connect()).set(stored, entry, { ttlMs: toTtlMs(ttl) ?? this.defaultTtlMs });
+    if (ttl !== undefined && ttl < 0) await client.delete(stored);
+    else await client.set(stored, entry, { ttlMs: toTtlMs(ttl) ?? this.defaultTtlMs });
     return true;
   }
 
@@ -126,13 +133,13 @@ export class KeyvCashe extends EventEmitter {
   }
 
   async delete(key: string): Promise<boolean> {
-    const stored = this.prefix() + key;
+    const stored = this.storedKey(key);
     return (await this.connect()).delete(stored);
   }
 
   /** Resolves to one boolean per key for Keyv 6, and to whether every key existed for Keyv 5. */
   async deleteMany<Result = boolean>(keys: readonly string[]): Promise<Result> {
-    const stored = keys.map((key) => this.prefix() + key);
+    const stored = keys.map((key) => this.storedKey(key));
     const deleted = await (await this.connect()).deleteMany(stored);
     return (this.#isKeyv6 ? deleted : deleted.every(Boolean)) as Result;
   }
@@ -155,6 +162,11 @@ export class KeyvCashe extends EventEmitter {
     this.#isDisconnected = true;
     const client = await this.#client?.catch(() => undefined);
     await client?.close();
+  }
+
+  /** Each call passes each of its keys here once, just before it asks for the client. */
+  protected storedKey(key: string): string {
+    return this.prefix() + key;
   }
 
   /**

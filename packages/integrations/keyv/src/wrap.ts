@@ -40,7 +40,7 @@ export interface Wrap {
 }
 
 /** What `wrap` uses of Keyv 5, or else of Keyv 6, to read and write the same entries as Keyv. */
-type KeyvFormat = { readonly ttl?: number | undefined } & (
+export type KeyvFormat = { readonly ttl?: number | undefined } & (
   | {
       _getKeyPrefix(key: string): string;
       serializeData(entry: RawEntry<unknown>): Promise<unknown>;
@@ -80,7 +80,7 @@ export function wrapOf(keyv: KeyvFormat, locate: Locate): Wrap {
     const given = typeof ttl === 'object' && ttl !== null ? ttl : { ttl, refreshThreshold };
     const withoutNull = { ...given, ttl: given.ttl ?? undefined };
     const options = checkedOptions<WrapOptions<T> & { raw?: boolean }>(withoutNull, ofWrap);
-    const [client, fullKey] = await locate(storedKey(keyv, key));
+    const [client, fullKey] = await locate(adapterKey(keyv, key));
     const entry = await getOrLoad(keyv, client, fullKey, load, options);
     return options.raw ? entry : entry.value;
   }
@@ -106,8 +106,8 @@ async function getOrLoad<T>(
     const value = await load();
     if (value === undefined) return undefined;
     const given = typeof ttl === 'function' ? ttl(value) : ttl;
-    // To Keyv 6, a call's TTL of 0 has already passed.
-    const ms = given === 0 && 'encode' in keyv ? -1 : (given ?? keyv.ttl ?? 0);
+    // A call's 0 means "expired" to Keyv 6, and "no TTL" to Keyv 5. Not caching is safe for both.
+    const ms = given === 0 ? -1 : (given ?? keyv.ttl ?? 0);
     const ttlMs = toTtlMs(ms);
     loaded = { text: await encode(keyv, { value, expires: ttlMs && Date.now() + ttlMs }), ttl: ms };
     return loaded.text;
@@ -135,7 +135,7 @@ async function getOrLoad<T>(
   return text === undefined ? {} : decode(keyv, text);
 }
 
-/** With 0, which to Keyv 5 means "no TTL", the value gets the default TTL of `getOrSet`. */
+/** With 0, which means that the store has no TTL, the value gets the default TTL of `getOrSet`. */
 function freshMsOf(ttl: number, refreshMs: number): number | null | undefined {
   if (ttl <= 0) return ttl === 0 ? undefined : 0;
   const ttlMs = toTtlMs(ttl);
@@ -149,7 +149,8 @@ async function hitIn<T>(keyv: KeyvFormat, text?: string): Promise<RawEntry<T> | 
   return hasExpired || entry?.value === undefined ? undefined : entry;
 }
 
-function storedKey(keyv: KeyvFormat, key: string): string {
+/** The key that Keyv passes to its store. */
+export function adapterKey(keyv: KeyvFormat, key: string): string {
   if ('_getKeyPrefix' in keyv) return keyv._getKeyPrefix(key);
   return keyv.sanitize.enabled ? keyv.sanitize.cleanKey(key) : key;
 }

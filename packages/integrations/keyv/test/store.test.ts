@@ -5,12 +5,15 @@ import { TestCluster } from '@cashe/testing';
 import { afterEach, beforeEach, expect, it } from '@jest/globals';
 import { Keyv } from 'keyv';
 import { stopRealTime } from '../../testing/test/support/real-time.js';
+import { CallOrder } from '../src/call-order.js';
 import { createKeyv, KeyvCashe } from '../src/index.js';
+import { expectCallOrder } from './support/call-order.js';
 import { expectNoHiddenFailure } from './support/failures.js';
 
 stopRealTime();
 
 const forever = { ttl: Infinity };
+const quiet = { throwOnErrors: false };
 let cluster: TestCluster;
 let client: Cashe<'bytes'>;
 
@@ -42,7 +45,7 @@ it('clears and iterates only its own namespace', async () => {
   for await (const entry of outer.iterator()) seen.push(entry);
   expect(seen).toEqual([['b:key', 1]]);
   await outer.clear();
-  await new KeyvCashe(client).clear();
+  await new KeyvCashe(client, quiet).clear();
   expect([await outer.get('b:key'), await inner.get('key')]).toEqual([undefined, 2]);
   expect(await client.has('a:mine')).toBe(true);
 });
@@ -69,7 +72,7 @@ it("exempts only data that never expires from the cluster's default TTL", async 
 });
 
 it('serves one namespace, which its instance may rename', async () => {
-  const store = new KeyvCashe(client).on('error', () => {});
+  const store = new KeyvCashe(client, quiet).on('error', () => {});
   const sessions = new Keyv({ store, useKeyPrefix: false });
   sessions.namespace = 'sessions';
   expect(() => new Keyv({ store, namespace: 'pages' })).toThrow('give each Keyv instance its own');
@@ -151,8 +154,35 @@ it('names the NestJS version that it needs, if another Keyv takes it for a store
   expect(() => new keyv.constructor({ store: keyv })).toThrow('@nestjs/cache-manager to 3.1.3');
 });
 
+it('refuses a bare adapter, whose instance can hide failures, unless the user accepts that', () => {
+  for (const options of [undefined, { throwOnErrors: true }])
+    expect(() => new Keyv(new KeyvCashe(client, options))).toThrow('use createKeyv');
+});
+
+it('keeps the order of calls that are not awaited', () => expectCallOrder(client, createKeyv));
+
+it('lets no call wait for the timeouts of several clears', async () => {
+  const keyv = createKeyv(cluster.connect({ timeoutMs: 1_000 }), forever);
+  await keyv.set('k', 'v');
+  cluster.stop();
+  const clears = Promise.allSettled(Array.from({ length: 20 }, () => keyv.clear()));
+  let value: string | undefined;
+  void keyv.wrap('k', () => 'loaded').then((loaded) => (value = loaded));
+  for (let step = 0; step < 8; step++) await cluster.advance(500);
+  expect(value).toBe('loaded');
+  expect((await clears).map(({ status }) => status)).not.toContain('fulfilled');
+});
+
+it('rejects a call instead of letting too many wait', async () => {
+  const order = new CallOrder(2);
+  const calls = [undefined, ['a'], ['b'], ['c']].map((keys) =>
+    order.run(keys, async () => order.arrive()).catch(({ code }) => code),
+  );
+  expect(await Promise.all(calls)).toEqual([undefined, undefined, undefined, 'RESOURCE_EXHAUSTED']);
+});
+
 it('applies overlapping calls on a key in their order', async () => {
-  const store = new KeyvCashe(client);
+  const store = new KeyvCashe(client, quiet);
   await Promise.all([store.set('cleared', 'old'), store.clear()]);
   await Promise.all([
     store.setMany(['replaced', 'deleted'].map((key) => ({ key, value: 'old' }))),
@@ -168,7 +198,9 @@ it('applies overlapping calls on a key in their order', async () => {
 
 it('emits an error for a failed read that Keyv 5 returns as a miss', async () => {
   const errors = [];
-  const keyv = new Keyv(new KeyvCashe(client)).on('error', (error) => errors.push(error.name));
+  const keyv = new Keyv(new KeyvCashe(client, quiet)).on('error', (error) =>
+    errors.push(error.name),
+  );
   cluster.stop();
   await timedOut(keyv.get('k'));
   expect(errors).toEqual(['CasheError']);
@@ -184,7 +216,9 @@ it('leaves a shared client open when it disconnects', async () => {
 it('names the cause of bad input', async () => {
   expect(() => new KeyvCashe(client, { keyPrefix: '' })).toThrow('a non-empty string');
   expect(() => new KeyvCashe(Promise.resolve(client))).toThrow('await it first');
-  await expect(new KeyvCashe(client).set('k', {})).rejects.toThrow('serialize values to strings');
+  await expect(new KeyvCashe(client, quiet).set('k', {})).rejects.toThrow(
+    'serialize values to strings',
+  );
   await expect(createKeyv('redis://localhost', forever).get('k')).rejects.toThrow('cashe://');
   await expect(createKeyv({ endpoints: ['no port'] }, forever).get('k')).rejects.toThrow('no port');
 });

@@ -60,10 +60,10 @@ it('returns from a miss what a hit would, and caches neither undefined nor an er
 });
 
 it("takes each of cache-manager's ways to give a TTL", async () => {
-  const ways = [undefined, 5_000, (row) => row * 2, { ttl: 7_000 }, Infinity, -1, null];
+  const ways = [undefined, 5_000, (row) => row * 2, { ttl: 7_000 }, Infinity, -1, null, 0, () => 0];
   for (const [at, way] of ways.entries()) await a.wrap(`${at}`, () => 3_000, way);
   const left = await Promise.all(ways.map((_, at) => ttlLeft(`${at}`)));
-  expect(left).toEqual([ttl, 5_000, 6_000, 7_000, null, undefined, ttl]);
+  expect(left).toEqual([ttl, 5_000, 6_000, 7_000, null, undefined, ttl, undefined, undefined]);
   const raw = await a.wrap('0', () => 0, { raw: true });
   expect(raw).toEqual({ value: 3_000, expires: (await a.getRaw('0')).expires });
   await expect(a.wrap('k', () => 0, '1h')).rejects.toThrow('ttl of wrap must be a number');

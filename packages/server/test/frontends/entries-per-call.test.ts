@@ -158,7 +158,8 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
   });
 
   it('counts those of the Keyv store', async () => {
-    const store = Object.assign(new KeyvCashe(cashe), { namespace: 'keyv' });
+    const store = new KeyvCashe(cashe, { throwOnErrors: false });
+    store.namespace = 'keyv';
     const calls: Calls = {
       get: [0, () => store.get('key')],
       getMany: [0, () => store.getMany(['key'])],
@@ -171,7 +172,8 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
       deleteMany: [1, () => store.deleteMany(['key'])],
       clear: [1, () => store.clear()],
     };
-    expect(uncounted(store, calls, 'capabilities connect disconnect namespace prefix')).toEqual([]);
+    const local = 'capabilities connect disconnect namespace prefix storedKey';
+    expect(uncounted(store, calls, local)).toEqual([]);
     await expectEntries(calls, () => store.set('key', value));
   });
 
