@@ -130,11 +130,10 @@ export class ChangeReads {
     this.#follow();
     feed.readAtMs = this.#context.clock.nowMs();
     if (query.after !== undefined) {
+      this.#registrations.polled(feed, feed.readAtMs);
       this.#readAfter(read, feed, query.after, query.waitMs);
       return;
     }
-    // The new watch may go on to poll another replica, which registers the range only later.
-    feed.keptAtMs = feed.readAtMs;
     this.#registrations.share(feed, feed.readAtMs, () => this.#respondWithHead(read));
   }
 
@@ -247,6 +246,8 @@ export class ChangeReads {
       if (feed !== undefined) feed.keptAtMs = nowMs;
       return feed === undefined ? rejected : done;
     });
+    // The other replica's watch may already wait for a change that has been committed.
+    this.#replica.raft.announceCommit();
     this.#follow();
     this.#respond(read, results);
   }

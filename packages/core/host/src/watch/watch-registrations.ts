@@ -79,6 +79,11 @@ export class WatchRegistrations {
     }
   }
 
+  /** Registers a range at its first poll here, so that the leader announces its commits. */
+  polled(feed: ChangeFeed, nowMs: number): void {
+    if (!this.#registeredAtMs.has(feed)) this.tick([feed], nowMs);
+  }
+
   #intervalMs(nowMs: number): number {
     return nowMs < this.#reconfiguringUntilMs ? RECONFIGURING_KEEP_MS : KEEP_MS;
   }

@@ -80,10 +80,9 @@ describe('the followers get', () => {
     expect(await messagesFor('b')).toMatchObject({ others: 0 });
   });
 
-  it('no more messages for a write that has long been watched only on the leader', async () => {
+  it('no more messages for a write that is watched only on the leader', async () => {
     const { leader, messagesFor, sim } = await ready();
     await new Watcher(sim).at(leader);
-    await sim.time.run(KEPT_MS);
     expect(await messagesFor('a')).toMatchObject({ others: 0 });
   });
 
