@@ -7,7 +7,7 @@ import type { Command, Option } from 'commander';
 import { CommandError, exitCodes } from './exit-codes.js';
 
 const HELP_FLAGS: ReadonlySet<string> = new Set(['-h', '--help']);
-const VERSION_FLAGS: ReadonlySet<string> = new Set(['-V', '--version']);
+export const VERSION_FLAGS: ReadonlySet<string> = new Set(['-V', '--version']);
 /** The names of the arguments that hold a user's data, which may start with a dash. */
 const TEXT_ARGUMENTS: readonly string[] = ['key', 'value', 'prefix', 'tag', 'channels', 'command'];
 /** The arguments that may be empty, because they are stored or sent as they are. */

@@ -7,7 +7,13 @@ import { Command, CommanderError } from 'commander';
 import type { Io } from '../io/io.js';
 import type { Actions } from './actions.js';
 import { addClientCommands } from './client-commands.js';
-import { DASH_HINT, fullName, readCommandLine, rejectEmptyArguments } from './command-line.js';
+import {
+  DASH_HINT,
+  fullName,
+  readCommandLine,
+  rejectEmptyArguments,
+  VERSION_FLAGS,
+} from './command-line.js';
 import { CommandError, exitCodes } from './exit-codes.js';
 import { rejectUnsupportedStreams } from './file-arguments.js';
 
@@ -63,8 +69,8 @@ export async function runProgram(
 }
 
 /**
- * Builds only the client commands if the first word is one of them, because loading the server's
- * option table takes longer than a typical call.
+ * Builds only the client commands if the first word is one of them or asks for the version, because
+ * loading the server's option table takes longer than a typical call.
  */
 async function programFor(
   argv: readonly string[],
@@ -75,6 +81,7 @@ async function programFor(
   const client = empty();
   addClientCommands(client, actions, finish);
   if (client.commands.some((command) => command.name() === argv[0])) return client;
+  if (argv.length === 1 && VERSION_FLAGS.has(argv[0]!)) return client;
   return addAllCommands(empty(), actions, finish);
 }
 
