@@ -219,9 +219,8 @@ export class Interpreter {
     } finally {
       lua.chargeTo(undefined);
       this.#run = undefined;
-      if (isIntact && this.heapBytes <= RETAINED_BYTES_MAX) {
-        lua.api.lua_settop(lua.state, ERROR_HANDLER);
-      } else this.#reset();
+      if (isIntact && this.heapBytes <= RETAINED_BYTES_MAX) lua.clear(ERROR_HANDLER);
+      else this.#reset();
     }
   }
 

@@ -12,23 +12,46 @@ it('rejects an interpreter with one changed byte', () => {
   );
 });
 
+it("returns a large string that may have got an argument's address as it is", () => {
+  const argument = 'a'.repeat(20_000);
+  const source = `
+    local rest, all = ARGV[1]:sub(2), {}
+    collectgarbage()
+    ARGV[1] = nil
+    collectgarbage()
+    for i = 1, 9 do all[i] = i .. rest end
+    return all`;
+  const server = newServer();
+  const all = Array.from({ length: 9 }, (_, at) => `${at + 1}${argument.slice(1)}`);
+  expect(server.run('eval', source, '0', argument)).toEqual(all);
+  expect(server.run('eval', 'return ARGV', '0', argument, all[0])).toEqual([argument, all[0]]);
+});
+
 describe('the patch of', () => {
-  it('luaS_newlstr keeps similar long strings from colliding', () => {
-    const engine = newEngine();
-    const stepsFor = (count) => {
-      let steps = 0;
-      const context = { nowMs: 0, random: () => 0, charge: (more) => (steps += more) };
-      // Unpatched, the hash covers every ninth of these 256 bytes, and none of the digits.
-      const digest = engine.load(`
-        local padding, all = ("x"):rep(251), {}
-        for i = 1, ${count} do all[i] = padding .. (1000 + i) .. "x" end`);
-      engine.run({ digest, keys: [], args: [], isReadOnly: true }, context);
-      return steps;
-    };
-    stepsFor(1); // Starts Lua.
-    const [few, many] = [stepsFor(250), stepsFor(1000)];
-    expect(many / few).toBeLessThan(6);
-  });
+  // Unpatched, the hash covers every ninth of 256 bytes, and none of the digits. In the long
+  // strings, the digits are in the first or the second word of a step.
+  it.each([
+    [251, 1],
+    [1_500, 0],
+    [1_500, 4],
+  ])(
+    'the hash keeps strings from colliding that differ after %i bytes, before %i',
+    (from, rest) => {
+      const engine = newEngine();
+      const stepsFor = (count) => {
+        let steps = 0;
+        const context = { nowMs: 0, random: () => 0, charge: (more) => (steps += more) };
+        const digest = engine.load(`
+        local padding, all = ("x"):rep(${from}), {}
+        for i = 1, ${count} do all[i] = padding .. (1000 + i) .. ("x"):rep(${rest}) end`);
+        engine.run({ digest, keys: [], args: [], isReadOnly: true }, context);
+        return steps;
+      };
+      stepsFor(1); // Starts Lua.
+      const [few, many] = [stepsFor(250), stepsFor(1000)];
+      expect(many / few).toBeLessThan(6);
+    },
+  );
 
   it('luaD_precall gives a vararg function enough stack for its missing parameters', () => {
     const parameters = Array.from({ length: 190 }, (_, at) => `p${at}`);

@@ -183,6 +183,13 @@ export class ElementTree implements OrderedMap {
       this.append(Leaf.of(this.owner, run, 0, run.length, size));
       return;
     }
+    if (run.length > size * LEAF_BYTES_MAX) {
+      // Large values are not worth a copy as a string.
+      for (let at = 0; at < run.length; at = layout.skip(run, at, 1)) {
+        this.put(layout.elementAt(run, at), layout.lentValueAt(run, at));
+      }
+      return;
+    }
     const items: Bytes[] = [];
     layout.unpack(run, 0, run.length, items);
     for (let at = 0; at < items.length; at += 2) this.put(items[at]!, items[at + 1]!);

@@ -43,10 +43,14 @@ export class Hash64 {
   }
 
   bytes(bytes: Uint8Array, start: number, end: number): void {
-    let { high, low } = this;
     const length = end - start;
+    const hashed =
+      length < BLOCK_BYTES
+        ? 0
+        : this.blocks(new DataView(bytes.buffer, bytes.byteOffset + start, length), 0, length);
+    let { high, low } = this;
     const wordsEnd = start + (length & ~3);
-    for (let at = start; at < wordsEnd; at += 4) {
+    for (let at = start + hashed; at < wordsEnd; at += 4) {
       const word = wordAt(bytes, at);
       low = mixLow(low, word);
       high = mixHigh(high, word);

@@ -14,7 +14,7 @@ import {
   STEPS_PER_ERROR,
   UNWINDING_MS_FREE,
 } from '../limits.js';
-import { type LuaApi, type LuaFunction, LuaType, type State } from './api.js';
+import { type LuaApi, type LuaFunction, LuaType, REGISTRY, type State } from './api.js';
 import { CpuClock, processCpuMs } from './cpu-clock.js';
 import { functionLinker, instantiateLua, type LuaModule } from './instantiate.js';
 import { StringCache } from './string-cache.js';
@@ -31,6 +31,8 @@ const BYTECODE_MARK = '\x1b';
 /** The size of `lua_Debug`, and the offsets of its fields. */
 const DebugRecord = { BYTES: 128, WHAT: 12, SOURCE: 16, CURRENT_LINE: 20 } as const;
 const NAME_BYTES_MAX = 256;
+/** The key of `#large` in Lua's registry. References are positive. */
+const LARGE_STRING_KEY = -1;
 
 /** Thrown to implement C's `longjmp`, with which Lua raises errors. */
 class LongJump {
@@ -65,6 +67,11 @@ export class Lua {
   readonly #scratch: number;
   #bytes: Uint8Array;
   #words: Int32Array;
+  /**
+   * The last large string that was pushed. A script usually passes it on unchanged, and then it
+   * need not be copied back. The registry keeps it, so that no other string can get its address.
+   */
+  #large: { readonly text: Bytes; readonly pointer: number } | undefined;
   #saved: { readonly statics: Uint8Array; readonly heap: Uint8Array } | undefined;
 
   constructor(module: LuaModule, memoryBytesMax: number) {
@@ -109,6 +116,7 @@ export class Lua {
   /** Returns the interpreter to the saved state, wherever it was interrupted. */
   reset(): void {
     this.#payer = undefined;
+    this.#large = undefined;
     this.#bytes.set(this.#saved!.statics, 0);
     this.#bytes.set(this.#saved!.heap, this.#stackBase);
     this.api.stackRestore(this.#stackBase);
@@ -135,7 +143,22 @@ export class Lua {
   pushString(L: State, text: Bytes): void {
     const pointer = this.#place(text);
     this.api.lua_pushlstring(L, pointer, text.length);
-    if (pointer !== this.#scratch) this.api.free(pointer);
+    if (pointer === this.#scratch) return;
+    this.api.free(pointer);
+    if (this.api.lua_checkstack(L, 1) === 0) return;
+    this.api.lua_pushvalue(L, -1);
+    this.api.lua_rawseti(L, REGISTRY, LARGE_STRING_KEY);
+    this.#large = { text, pointer: this.locate(L, -1) };
+  }
+
+  /** Empties the stack above `top`, and lets go of the last script's large string. */
+  clear(top: number): void {
+    const { api, state: L } = this;
+    api.lua_settop(L, top);
+    if (this.#large === undefined) return;
+    this.#large = undefined;
+    api.lua_pushnil(L);
+    api.lua_rawseti(L, REGISTRY, LARGE_STRING_KEY);
   }
 
   pushBytes(L: State, bytes: Uint8Array): void {
@@ -271,6 +294,7 @@ export class Lua {
   #read(pointer: number): Bytes {
     const length = this.locatedLength;
     this.charge(length / MOVED_BYTES_PER_STEP);
+    if (pointer === this.#large?.pointer) return this.#large.text;
     return this.#strings.read(this.#bytes, pointer, length);
   }
 

@@ -24,6 +24,21 @@ const patches: readonly Patch[] = [
     find: '2002 2002 4105 76 2205 4b',
     replace: '2002 2002 411f 76 2205 4b',
   },
+  // Hashing byte by byte would be most of the cost of a large argument or reply. The patch first
+  // hashes all but the first KiB in words, so that short keys keep Redis's order in a table.
+  //
+  // Where: in the same function, before the loop. Local 1 is the string, 3 the number of bytes
+  // that are left, and 4 the hash.
+  // Change: insert `while (left > 1024) { left -= 8; hash = mix(mix(hash, word), nextWord) }`,
+  // where `mix(hash, word)` is `rotl(hash ^ word, 13) * 0x1b873593`.
+  {
+    name: 'the hash of long strings',
+    find: '2107 2002 2103 0340 2003 2006 6a 2d0000',
+    replace:
+      '2107 2002 2103 0240 0340 2003 418008 4d 0d01 2003 4108 6b 2203 2001 6a 280000 2004 73 ' +
+      '410d 77 4193eb9cdc01 6c 2003 2001 6a 280004 73 410d 77 4193eb9cdc01 6c 2104 0c00 0b 0b ' +
+      '0340 2003 2006 6a 2d0000',
+  },
   // A call of a vararg function copies its named parameters, but Lua 5.1 reserves no stack for the
   // missing ones and writes beyond its end. The patch adds `numparams` to `maxstacksize`.
   //
