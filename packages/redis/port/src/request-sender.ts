@@ -482,8 +482,12 @@ export class RequestSender implements Caller, Request {
   #succeed(result: QueryResult): void {
     const { tracking } = this.#owner;
     this.#forgetRequest();
-    if (tracking === undefined || this.isQuery) this.#report(result);
-    else tracking.afterWrite(() => this.#report(result));
+    if (this.isQuery) this.#report(result);
+    else if (tracking !== undefined) tracking.afterWrite(() => this.#report(result));
+    else if (result.replies.length > 0) this.#report(result);
+    // A write is usually skipped for a blocked client that the same entry has woken. That client's
+    // pop must go first, or the resend would be evaluated and skipped again.
+    else setImmediate(() => this.#report(result));
   }
 
   #report(result: QueryResult): void {
