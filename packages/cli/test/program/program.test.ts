@@ -122,7 +122,7 @@ describe('serve', () => {
           },
           access: { roles: [], bindings: [], tokens: [] },
           omittedAccess: [],
-          safeguards: { inUse: [], lacking: [] },
+          safeguards: { inUse: ['http.metrics'], lacking: ['listen.host', 'http.allowed_hosts'] },
           waitForJoin: false,
           zone: '',
           insecure: true,
