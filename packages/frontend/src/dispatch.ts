@@ -17,6 +17,15 @@ import type {
 } from './clients.js';
 
 /**
+ * A client that closes its connection after waiting this long has given up on its commands. One
+ * that closes it earlier may just need no replies, and expects its commands to run.
+ */
+export const GIVE_UP_MS_MIN = 500;
+
+/** After a `long` hang, TCP may take a while to deliver what a client has sent. */
+export type Hang = 'short' | 'long';
+
+/**
  * This interface is used for every command, so the node passes its dispatcher without an adapter.
  */
 export interface RequestDispatch {
@@ -37,8 +46,8 @@ export interface RequestDispatch {
   core(principal: string, isReadOnly: boolean): Core;
   /** Submits the ops to `core` and resolves to their results, in order, once all have settled. */
   runOps(core: Core, ops: readonly Op[], options: OpRunOptions): Promise<readonly SettledOp[]>;
-  /** Whether the client's input may have waited through a hang. True once per client and hang. */
-  takeHang(client: object): boolean;
+  /** The hang through which the client's input may have waited. Each client gets a hang once. */
+  takeHang(client: object): Hang | undefined;
   /**
    * After a hang, the proxy sessions send nothing while `isInDoubt` returns true, so that the
    * frontend can abort the writes of clients that have left. Returns a function that removes it.

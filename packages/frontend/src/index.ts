@@ -19,6 +19,8 @@ export {
   type BlockingRunner,
   type CallReporter,
   type Frontend,
+  GIVE_UP_MS_MIN,
+  type Hang,
   mayBlock,
   type OpRunOptions,
   type RequestDispatch,

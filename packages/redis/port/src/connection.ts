@@ -12,11 +12,17 @@ import {
 } from '@cashe/codec';
 import { errorText } from '@cashe/codec/failures';
 import { CommandError, isWrite, resolveCommand, unknownCommand, wrongArity } from '@cashe/commands';
-import type { Authenticated, ClientSocket, TrafficMeter } from '@cashe/frontend';
+import {
+  type Authenticated,
+  type ClientSocket,
+  GIVE_UP_MS_MIN,
+  type Hang,
+  type TrafficMeter,
+} from '@cashe/frontend';
 import type { HostPort } from '@cashe/frontend/address';
 import { realClock } from '@cashe/frontend/system';
 import { ANONYMOUS } from '@cashe/host';
-import { Backlog } from './backlog.js';
+import { Backlog, BUFFERED_BYTES_MAX } from './backlog.js';
 import {
   type Client,
   type ConnectionCommand,
@@ -60,7 +66,7 @@ const FULL_PUSH_BYTES_MAX = 1024 * 1024;
 /** Commands such as SUBSCRIBE run without a work budget, so their size must bound their work. */
 const LOCAL_BYTES_MAX = 4 * 1024 * 1024;
 const ABANDONED =
-  'TRYAGAIN this node hung and cannot tell whether the client still waits, so nothing more was run';
+  'TRYAGAIN this node hung or was delayed, and the client seems to have left, so nothing more ran';
 
 export class Connection implements Client, PipelineOwner {
   readonly id: number;
@@ -98,6 +104,7 @@ export class Connection implements Client, PipelineOwner {
   libraryVersion: Bytes = '';
   lastCommand = 'NULL';
   activeMs: number = this.openedMs;
+  inputSinceMs: number = this.openedMs;
   transaction: Transaction | undefined = undefined;
   watches: Watches | undefined = undefined;
   tracking: ClientTracking | undefined = undefined;
@@ -126,7 +133,9 @@ export class Connection implements Client, PipelineOwner {
   #hasInputEnded = false;
   /** Set while all commands wait after a hang of the node. */
   #backlog: Backlog | undefined;
-  /** The client has left during a hang, so none of its commands may start or be sent again. */
+  /** Resumes a paused connection, in case its request gets stuck. */
+  #stuckTimer: NodeJS.Timeout | undefined;
+  /** The client has given up and left, so none of its commands may start or be sent again. */
   #isDeserted = false;
   /** Stays true after RESET, because the replies to earlier commands may still be unsent. */
   #wasAuthenticated = false;
@@ -162,10 +171,10 @@ export class Connection implements Client, PipelineOwner {
       'data',
       this.guarded((chunk: Buffer | string) => this.#onData(chunk)),
     );
-    socket.on('end', () => {
-      this.#hasInputEnded = true;
-      this.resume();
-    });
+    socket.on(
+      'end',
+      this.guarded(() => this.#onInputEnded()),
+    );
     socket.on('timeout', () => this.#dropSlowReader());
     socket.on(
       'close',
@@ -249,6 +258,7 @@ export class Connection implements Client, PipelineOwner {
   dueError(reply: Bytes, isHousekeeping: boolean): Bytes {
     const shown = this.#hasHungUp ? '' : this.#shownError(reply, isHousekeeping);
     this.#hasHungUp = shown === '';
+    this.#work += reply.length / WORK_BYTES;
     return shown;
   }
 
@@ -411,11 +421,24 @@ export class Connection implements Client, PipelineOwner {
     this.#meter.receivedBytes += chunk.length;
     if (this.isClosing) return;
     this.activeMs = realClock.nowMs();
+    if (this.#parser.isIdle) this.inputSinceMs = this.activeMs;
     if (this.pipeline.length === 0 && this.#parser.isIdle) this.burstInfoCount = 0;
     if (this.redirects !== undefined && this.#parser.heldBytes === 0) this.redirects.startBurst();
     if (this.#uploadError !== undefined && this.#parser.isIdle) this.#uploadError = undefined;
     this.#parser.push(typeof chunk === 'string' ? chunk : chunk.toString('latin1'));
     this.#run(true);
+  }
+
+  #onInputEnded(): void {
+    const hasGivenUp = !this.#holdsAfterHang() && this.#isStuck;
+    this.#hasInputEnded = true;
+    if (hasGivenUp) this.#desert();
+    this.resume();
+  }
+
+  /** Whether the client has waited so long for a reply that it may give up. */
+  get #isStuck(): boolean {
+    return !this.isMuted && this.pipeline.waitedMs >= GIVE_UP_MS_MIN;
   }
 
   /** Whether a write is in flight whose client may have left during a hang. Starts to find out. */
@@ -428,19 +451,21 @@ export class Connection implements Client, PipelineOwner {
   #holdsAfterHang(): boolean {
     if (this.#backlog !== undefined) return true;
     if (this.#parser.isIdle && this.pipeline.length === 0 && this.#held === undefined) return false;
-    if (this.#isDeserted || !this.port.dispatcher.takeHang(this)) return false;
-    this.#holdBacklog();
+    const hang = this.#isDeserted ? undefined : this.port.dispatcher.takeHang(this);
+    const needsNoReplies = this.#hasInputEnded || this.isMuted;
+    if (hang === undefined || (hang === 'short' && needsNoReplies)) return false;
+    this.#holdBacklog(hang);
     return true;
   }
 
-  #holdBacklog(): void {
+  #holdBacklog(hang: Hang): void {
     this.#backlog = new Backlog({
       unparsedBytes: () => this.#parser.heldBytes,
-      hasEnded: () => this.#hasInputEnded || this.isClosing,
+      hasEnded: () => this.#hasInputEnded || this.isClosed,
       isPaused: () => this.socket.isPaused(),
       poll: () => this.port.dispatcher.pollSockets(),
     });
-    void this.#backlog.isAwaited().then(
+    void this.#backlog.isAwaited(hang).then(
       this.guarded((isAwaited) => {
         if (!isAwaited) this.#desert();
         this.#backlog = undefined;
@@ -450,6 +475,7 @@ export class Connection implements Client, PipelineOwner {
   }
 
   #desert(): void {
+    if (this.#isDeserted) return;
     const { hasMoreCommands, pendingCount, pipeline } = this;
     this.#isDeserted = true;
     pipeline.dropUnsent();
@@ -458,7 +484,7 @@ export class Connection implements Client, PipelineOwner {
       this.#appendError(encodeError(ABANDONED));
     }
     this.close();
-    pipeline.abort('this node hung, and the client has left');
+    pipeline.abort('the client has left', true);
   }
 
   #schedule(): void {
@@ -733,6 +759,8 @@ export class Connection implements Client, PipelineOwner {
     const hasLeft = this.#hasInputEnded && (isStarved || (this.#isWaiting && hasHooks));
     if (hasLeft || !this.#acceptsCommands) {
       this.#state = 'closing';
+      // The input is dropped now, but its end shows that the client has left.
+      if (socket.isPaused()) socket.resume();
       this.#finish(hasHooks);
       return;
     }
@@ -742,14 +770,27 @@ export class Connection implements Client, PipelineOwner {
       return;
     }
     this.#chargeInput(isStarved);
-    const unparsedBytesMax = this.#backlog?.bytesMax ?? port.limits.unparsedBytesMax;
     const mustPause = isStarved
       ? this.#isOverQuota && this.pipeline.length > 0
-      : this.#isOverQuota || this.#parser.heldBytes > unparsedBytesMax;
+      : this.#isOverQuota || this.#hasEnoughInput();
     const bytes = this.inputBytes + this.#parser.expectedBytes;
     const hasTurn = port.dispatcher.largeInputs.reserve(this, bytes, port.largeBytesMax());
     if (mustPause || !hasTurn) socket.pause();
     else if (socket.isPaused()) socket.resume();
+  }
+
+  /** Behind a stuck request the node reads on, to see whether the client leaves. */
+  #hasEnoughInput(): boolean {
+    const { heldBytes } = this.#parser;
+    if (this.#backlog !== undefined) return heldBytes > this.#backlog.bytesMax;
+    if (heldBytes <= this.port.limits.unparsedBytesMax) return false;
+    if (this.#isStuck) return heldBytes > BUFFERED_BYTES_MAX;
+    if (!this.hasRequestInFlight) return true;
+    this.#stuckTimer ??= setTimeout(() => {
+      this.#stuckTimer = undefined;
+      this.resume();
+    }, GIVE_UP_MS_MIN / 2).unref();
+    return true;
   }
 
   #chargeInput(isStarved: boolean): void {
@@ -814,7 +855,8 @@ export class Connection implements Client, PipelineOwner {
     this.#chargedBytes = 0;
     this.port.dispatcher.largeInputs.release(this);
     this.runCloseHooks();
-    if (this.#holdsAfterHang()) this.#desert();
+    clearTimeout(this.#stuckTimer);
+    if (this.#holdsAfterHang() || this.#isStuck) this.#desert();
     this.pipeline.dropUnsent();
     if (this.pipeline.due.isReady) this.resume();
   }

@@ -96,7 +96,7 @@ export class PendingUnit implements CommandUnit {
   needsDriver = false;
   /** A request ended before this unit. A read-only unit is then resent without later writes. */
   wasSkipped = false;
-  /** When the connection last received input before it queued the unit. */
+  /** When the unit's burst of input began to arrive. */
   arrivedMs = 0;
   /** Set once the unit has been the first of a request, or by `StuckShards`. Retries keep it. */
   deadline: Deadline | undefined = undefined;

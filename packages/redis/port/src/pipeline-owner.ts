@@ -18,8 +18,8 @@ export interface PipelineOwner {
   /** Whether the connection has sent a CLUSTER command. */
   readonly hasAskedCluster: boolean;
   readonly isClosing: boolean;
-  /** When input last arrived. */
-  readonly activeMs: number;
+  /** When the burst of input began to which the command that is being parsed belongs. */
+  readonly inputSinceMs: number;
   /** Commands have arrived that may run, but are not in the pipeline yet. */
   readonly hasMoreCommands: boolean;
   readonly tracking: ClientTracking | undefined;

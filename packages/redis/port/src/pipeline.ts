@@ -126,6 +126,17 @@ export class Pipeline implements RequestListener {
     return this.#waves.length > 0;
   }
 
+  /** Whether a request has timed out in an outage that still lasts. */
+  get hasTimedOut(): boolean {
+    return this.#stuck?.isDown === true;
+  }
+
+  /** How long the oldest request in flight has taken, including its retries. */
+  get waitedMs(): number {
+    const oldest = this.#waves.flat().reduce((ms, one) => Math.min(ms, one.startedMs), Infinity);
+    return Math.max(0, realClock.nowMs() - oldest);
+  }
+
   get #isOrderedPerKey(): boolean {
     const { clusterMap, port } = this.#owner;
     return clusterMap === undefined ? port.isOrderedPerKey : port.isSharded;
@@ -133,7 +144,7 @@ export class Pipeline implements RequestListener {
 
   add(unit: PendingUnit): void {
     unit.database = this.#owner.database;
-    unit.arrivedMs = this.#owner.activeMs;
+    unit.arrivedMs = this.#owner.inputSinceMs;
     unit.isMuted ||= this.#owner.isMuted;
     // The unit's messages must not overtake those that this node has yet to publish.
     unit.waitsForEarlier = unit.mayPublish && !this.publishesViaLeader && this.#publishCount > 0;
@@ -219,8 +230,8 @@ export class Pipeline implements RequestListener {
   }
 
   /** Stops waiting for the requests in flight, whose units get error replies. */
-  abort(reason: string): void {
-    for (const request of this.#waves.flat()) request.abort(reason);
+  abort(reason: string, forbidsResends = false): void {
+    for (const request of this.#waves.flat()) request.abort(reason, forbidsResends);
   }
 
   /** Sends the waiting units that need not wait for a request in flight. */
@@ -235,6 +246,7 @@ export class Pipeline implements RequestListener {
       queueMicrotask(() => this.#owner.resume());
       return;
     }
+    if (this.#failLate(this.#stuck?.stillDown(this.#units))) return;
     const owner = this.#owner;
     const isPerKey = this.#isOrderedPerKey;
     if (isPerKey) {
@@ -327,9 +339,15 @@ export class Pipeline implements RequestListener {
 
   #failWaitingBehind({ startedMs }: RequestSender, failed: readonly PendingUnit[]): void {
     this.#stuck ??= new StuckShards(this.#owner);
-    const late = this.#stuck.timedOut(failed, startedMs, this.#units);
-    if (late.size === 0) return;
+    this.#failLate(this.#stuck.timedOut(failed, startedMs, this.#units));
+  }
+
+  /** Returns true if that has written replies, and so resumed the owner. */
+  #failLate(late: ReadonlySet<PendingUnit> | undefined): boolean {
+    if (late === undefined || late.size === 0) return false;
+    const first = this.#units[0];
     this.failUnsent(encodeError(failureText(timedOut, false)), (unit) => late.has(unit));
+    return this.#units[0] !== first;
   }
 
   /** A request to several shards has not run. Those of its shards that are up get another try. */

@@ -198,8 +198,11 @@ export class RedisServer {
     if (!this.#isShedding) return;
     const connections = this.#connections.size;
     if (!wasShedding) log.warn('closing Redis connections: no leader', { connections });
+    const mayFinish = this.#isolation.durationMs() < 2 * limits.isolationMs;
     for (const connection of this.#connections) {
       if (nowMs - connection.openedMs <= limits.isolationMs) continue;
+      // Without the rest of its errors, the client would resend its whole pipeline.
+      if (mayFinish && connection.pipeline.hasTimedOut && connection.hasMoreCommands) continue;
       if (connection.isWorker) this.#port.outages.noteDroppedWorker(connection);
       connection.retire();
       // Otherwise its waiting commands would time out one after another.

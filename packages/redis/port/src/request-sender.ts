@@ -65,6 +65,7 @@ export interface RequestListener {
 
 /** Covers an op's routing key and framing. */
 const OP_MARGIN_BYTES = 4096;
+const SHARED_BATCH = 'the write shares its batch with one whose client has left';
 const SEED_MAX = 2 ** 47;
 const none: readonly never[] = Object.freeze([]);
 export const timedOut: CallFailure = {
@@ -209,10 +210,11 @@ export class RequestSender implements Caller, Request {
   }
 
   /** Stops waiting for the request in flight, which fails. */
-  abort(reason: string): void {
+  abort(reason: string, forbidsResends: boolean): void {
     this.#aborted = { code: 'ABORTED', outcome: 'notCommitted', message: reason };
     if (this.#call !== undefined) this.#core?.abort(this.#call, reason);
     for (const cancel of this.#cancels ?? []) cancel();
+    if (forbidsResends && !this.isQuery) this.#core?.dropAbandonedWrites(SHARED_BATCH);
     if (this.#isReadingLocally) this.#fail(this.#aborted);
   }
 
@@ -329,6 +331,7 @@ export class RequestSender implements Caller, Request {
     const onCancelled = (cancel: () => void): void => void this.#cancels?.push(cancel);
     while (this.#aborted === undefined && dispatcher.calls.deadlineClockMs() <= deadlineMs) {
       const core = dispatcher.core(this.#owner.origin.principal, op.kind === 'query');
+      if (op.kind !== 'query') this.#core = core;
       if (core.hasRoom(op.value.length + omittedBytesOf(op.value, op.request) + OP_MARGIN_BYTES)) {
         const options = { deadlineMs, isStale: false, onCancelled };
         return (await dispatcher.runOps(core, [op], options))[0]!;

@@ -12,9 +12,15 @@ export class StuckShards {
   readonly #owner: PipelineOwner;
   /** The shards of the waiting units whose deadlines have started. */
   readonly #shards = new Set<number>();
+  /** When the last request that timed out was sent. Unset once no shard is down. */
+  #sinceMs: number | undefined;
 
   constructor(owner: PipelineOwner) {
     this.#owner = owner;
+  }
+
+  get isDown(): boolean {
+    return this.#sinceMs !== undefined;
   }
 
   /**
@@ -33,6 +39,7 @@ export class StuckShards {
       if (!nodeId || !calls.seemsAvailable(group)) stuck.add(group);
     }
     const late = new Set<PendingUnit>();
+    this.#sinceMs = stuck.size > 0 ? sinceMs : undefined;
     if (stuck.size === 0) return late;
     const nowMs = calls.deadlineClockMs();
     for (const unit of units.filter(isWaiting)) {
@@ -43,6 +50,11 @@ export class StuckShards {
       if (nowMs >= (unit.deadline.startedMs + unit.deadline.endMs) / 2) late.add(unit);
     }
     return late;
+  }
+
+  /** Does the same for the rest of a long pipeline, which is parsed only after the timeout. */
+  stillDown(units: readonly PendingUnit[]): Set<PendingUnit> | undefined {
+    return this.#sinceMs === undefined ? undefined : this.timedOut([], this.#sinceMs, units);
   }
 
   /** The shard of `served` works again, so the units that wait for it get their whole time. */

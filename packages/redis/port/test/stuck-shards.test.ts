@@ -60,6 +60,21 @@ it('counts every deadline from the arrival, if all shards are down', async () =>
   });
 });
 
+it('fails the rest of a long pipeline at once, until the shard is back', async () => {
+  const { down, send, pass, drain, pipeline, written, effects, input } = start();
+  input.sinceMs = 0;
+  down.add(1);
+  send(1, 1);
+  await pass(DEADLINE_MS + STEP_MS);
+  // The connection parses these only now, when the pipeline has room.
+  for (let part = 0; part < 5; part++) send(1, 1);
+  expect([written.length, pipeline.hasRequestInFlight]).toEqual([12, false]);
+  down.clear();
+  send(1, 1);
+  await drain();
+  expect(effects).toEqual([12, 13]);
+});
+
 it('still runs a command of a healthy shard behind one that times out', async () => {
   const { down, send, pass, drain, written, effects } = start();
   down.add(1).add(2);

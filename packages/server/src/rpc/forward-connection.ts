@@ -32,6 +32,7 @@ import type { HelloExchange } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { type LinkPeer, PEER_AGE_FACTOR_MIN } from './peer-link.js';
 import { type OutgoingStream, openStream } from './service.js';
+import { WriteStamps } from './write-delays.js';
 
 export type ForwardDone = (reply: ForwardedResponse | undefined) => void;
 
@@ -68,6 +69,7 @@ export class ForwardConnection {
   readonly #ageTimer: TimerHandle | undefined;
   readonly #calls: Quotas;
   readonly #bytes: Quotas;
+  readonly #stamps = new WriteStamps();
   #lastNumber = 0;
   /** True once the peer's handshake message (`PeerHello`) has been received and verified. */
   #isIntroduced = false;
@@ -109,7 +111,7 @@ export class ForwardConnection {
 
   forward(call: ForwardedCall, done: ForwardDone): void {
     const number = this.#lastNumber + 1;
-    const frame = encodeForwardedCall(call, number);
+    const frame = encodeForwardedCall(this.#stamps.stamped(call, Date.now()), number);
     const { forwardGraceMs } = this.#options.limits;
     const { origin } = call;
     const bytes = this.#bytes.chargeFor(piecesBytes(frame));
@@ -132,6 +134,7 @@ export class ForwardConnection {
       signal,
       done: (reply) => {
         signal?.removeEventListener('abort', onLeft);
+        this.#stamps.responded(call, reply);
         done(reply);
       },
     });

@@ -23,6 +23,7 @@ import { decodeAdminCall, encodeForwardedResponse, remainingMsOf } from './forwa
 import { type HelloExchange, isRejection, type PeerHandler } from './hello-exchange.js';
 import type { TransportOptions } from './options.js';
 import { malformed } from './service.js';
+import { WriteDelays } from './write-delays.js';
 
 /** Serves the `Forward` streams on which other nodes forward client requests to this node. */
 export class ForwardServer {
@@ -68,6 +69,7 @@ class ForwardStream {
   #peer: AcceptedPeer | undefined;
   /** Abort controllers of the admin requests in flight, by request id (`transmission`). */
   readonly #callers = new Map<number, AbortController>();
+  readonly #delays = new WriteDelays();
   #inFlight = 0;
   /** The unsent responses. Large ones never end the stream, which many clients share. */
   #smallBytes = 0;
@@ -135,6 +137,10 @@ class ForwardStream {
   }
 
   #onCall({ handler, from }: AcceptedPeer, transmission: number, call: ForwardedCall): void {
+    if (call.kind === 'write' && this.#delays.isDelayed(call, Date.now())) {
+      this.#sendSmall(transmission, notServed(call, Code.RETRY, DELAYED));
+      return;
+    }
     const { forwardsInFlightMax, forwardMsMax } = this.#options.limits;
     this.#inFlight++;
     if (this.#inFlight >= forwardsInFlightMax) this.#call.pause();
@@ -206,6 +212,7 @@ const SMALL_BYTES_MAX = 8 * 1024;
 const READ_BACKLOG_FACTOR = 1 / 2;
 const WRITE_BACKLOG_FACTOR = 4;
 const BACKLOG = 'too many large responses are being forwarded: retry';
+const DELAYED = 'the write was delayed on its way to the leader';
 
 function valueBytesOf(response: ForwardedResponse): number {
   let bytes = 0;

@@ -7,13 +7,14 @@ import type {
   MemberView,
   ReplicaPlace,
 } from '@cashe/host';
-import { afterEach, describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { remainingMsOf } from '../../src/rpc/forward-codec.js';
 import { originOf } from '../support/origins.js';
 import { type TestNode, TestNodes, until } from './support/nodes.js';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.stopAll());
+afterEach(() => void jest.restoreAllMocks());
 
 const ops = Uint8Array.of(1, 2, 3);
 const writeCall: ForwardedCall = {
@@ -85,6 +86,35 @@ describe('a forwarded call', () => {
     await until(() => responses.length === 1, 'the response');
     expect(responses).toEqual([{ ...writeResponse, transmission: 900 }]);
   });
+
+  it.each([0, 3_600_000, -3_600_000])(
+    'is rejected once if it is a delayed write, with clocks that differ by %i ms',
+    async (skewMs) => {
+      const [one, two] = await nodes.startConnected(2);
+      if (writeCall.kind !== 'write') throw new Error(writeCall.kind);
+      const clock = jest.spyOn(Date, 'now');
+      const { forwarded } = two!.handler;
+      let nowMs = Date.now();
+      const arrives = async (sequence: number, delayMs: number): Promise<boolean> => {
+        const origin = { principal: 'app', address: '' };
+        clock.mockReturnValue(nowMs - skewMs);
+        const batch = { ...writeCall.batch, sequence };
+        const responses = forward(one!, { ...writeCall, origin, batch });
+        nowMs += delayMs;
+        clock.mockReturnValue(nowMs);
+        await until(() => responses.length + forwarded.length > 0, 'the call or its rejection');
+        if (forwarded.pop() !== undefined) return true;
+        expect(responses).toMatchObject([{ code: Code.RETRY, outcome: Outcome.NOT_COMMITTED }]);
+        return false;
+      };
+      expect((await arrives(1, 0)) || (await arrives(1, 0))).toBe(true);
+      expect([await arrives(2, 400), await arrives(3, 600)]).toEqual([true, false]);
+      // Only the resend of the same batch is exempt, and it shows that the link stays slow.
+      expect([await arrives(4, 600), await arrives(4, 600)]).toEqual([false, true]);
+      expect(await arrives(5, 600)).toBe(true);
+      expect([await arrives(6, 0), await arrives(7, 600)]).toEqual([true, false]);
+    },
+  );
 
   it('may be a read, an open or a close, completed in any order', async () => {
     const [one, two] = await nodes.startConnected(2);

@@ -55,7 +55,11 @@ export interface ForwardedWrite {
   readonly origin: Origin;
   /** The stored keys that reads on the forwarding node have found and it has not reported yet. */
   readonly recencyHints?: readonly Bytes[] | undefined;
+  /** The transport sets these two, by which the receiver recognizes a delayed write. */
+  readonly sentMs?: number | undefined;
+  readonly isResent?: boolean | undefined;
 }
+type Envelope = Omit<ForwardedWrite, 'kind' | 'batch'>;
 interface ForwardedRead {
   readonly kind: 'read';
   readonly batch: ReadBatch;
@@ -140,7 +144,7 @@ function encodeOpaque(field: number, body: Uint8Array): Uint8Array {
 function encodeForwarded(
   field: number,
   opsBytes: number,
-  { origin, recencyHints = [] }: Pick<ForwardedWrite, 'origin' | 'recencyHints'>,
+  { origin, recencyHints = [], sentMs = 0, isResent = false }: Envelope,
   writeBody: (writer: WireWriter) => void,
 ): Pieces {
   const { principal, address } = origin;
@@ -155,6 +159,8 @@ function encodeForwarded(
     writer.string(3, address);
     writeHints(writer, 4, recencyHints);
     writer.bool(5, origin.needsRelay === true);
+    writer.uint(6, sentMs);
+    writer.bool(7, isResent);
   });
 }
 
@@ -173,9 +179,11 @@ function readRequestBody(reader: WireReader, tag: number): ForwardRequest | unde
     case 0x0a:
       return { kind: 'hello', hello: reader.view() };
     case 0x12: {
-      const { body: batch, origin, recencyHints } = readForwarded(reader, readWriteBatch);
-      if (recencyHints.length === 0) return { kind: 'write', batch, origin };
-      return { kind: 'write', batch, origin, recencyHints };
+      const { body, origin, recencyHints, sentMs, isResent } = readForwarded(
+        reader,
+        readWriteBatch,
+      );
+      return { kind: 'write', batch: body, origin, recencyHints, sentMs, isResent };
     }
     case 0x1a: {
       const { body, origin } = readForwarded(reader, readReadBatch);
@@ -199,11 +207,13 @@ function readRequestBody(reader: WireReader, tag: number): ForwardRequest | unde
 function readForwarded<T>(
   reader: WireReader,
   read: (reader: WireReader) => T,
-): { readonly body: T; readonly origin: Origin; readonly recencyHints: readonly Bytes[] } {
+): Envelope & { readonly body: T } {
   let body: T | undefined;
   const recencyHints: Bytes[] = [];
   let [principal, address] = ['', ''];
   let needsRelay = false;
+  let sentMs: number | undefined;
+  let isResent: boolean | undefined;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     if (tag === 0x0a) body = read(reader);
@@ -211,12 +221,15 @@ function readForwarded<T>(
     else if (tag === 0x1a) address = reader.string();
     else if (tag === 0x22) readHint(reader, recencyHints);
     else if (tag === 0x28) needsRelay = reader.bool();
+    else if (tag === 0x30) sentMs = reader.uint();
+    else if (tag === 0x38) isResent = reader.bool();
     else reader.skip(tag);
   }
   reader.leave(outer);
   if (body === undefined) throw new CodecError('a forwarded call has no body');
   const origin = needsRelay ? { principal, address, needsRelay } : { principal, address };
-  return { body, origin, recencyHints };
+  const hints = recencyHints.length > 0 ? recencyHints : undefined;
+  return { body, origin, recencyHints: hints, sentMs, isResent };
 }
 
 function readResponseBody(reader: WireReader, tag: number): ForwardResponse | undefined {

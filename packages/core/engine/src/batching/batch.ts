@@ -20,7 +20,7 @@ import type { CallTrace, OpCall } from '../calls/op-call.js';
  * - `executed`: it succeeded.
  * - `abandoned`: its callers got an unknown outcome. It may still be sent, so that the session's
  *   sequence numbers have no gap.
- * - `dead`: its callers got "not committed", so it must never be sent again.
+ * - `dead`: it must never be sent again, because its callers got "not committed" or withdrew it.
  * - `shed`: like `dead`, but the leader uses up its sequence number, so later batches may follow.
  */
 type WriteBatchState = 'live' | 'executed' | 'abandoned' | 'dead' | 'shed';
@@ -58,6 +58,8 @@ export class NumberedBatch {
   rejection = '';
   /** Whether the latest rejection itself left the outcome unknown. */
   isRejectionInDoubt = false;
+  /** If set, the batch fails with this message instead of being sent again. */
+  withdrawal: string | undefined = undefined;
   /** The calls that the group did not execute, and that are sent again. */
   redirected: ReadonlySet<OpCall> | undefined = undefined;
 

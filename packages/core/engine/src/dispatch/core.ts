@@ -81,7 +81,7 @@ export interface Core {
   abort(call: OpCall, reason: string): void;
   /**
    * Makes sure that no write which has been aborted or has timed out is sent again. A batch cannot
-   * change, so the other writes in it fail too, as do those in the session's earlier batches.
+   * change, so the other writes in it fail too, unless an attempt that is in flight succeeds.
    */
   dropAbandonedWrites(reason: string): void;
   /**

@@ -127,6 +127,7 @@ export class WriteLane implements TransmissionOwner {
     if (session.isEvicted) return;
     this.#shedRejected(session, nowMs);
     for (const batch of session.toSend()) {
+      if (this.#dropIfWithdrawn(batch)) return;
       if (!this.#context.hasRoom(this.#group, link, batchBytes(batch))) return;
       this.#transmit(session, batch, link, nowMs);
     }
@@ -160,7 +161,7 @@ export class WriteLane implements TransmissionOwner {
       if (last?.isMixed && last.state === 'live') return;
       let batch = this.#carried[0];
       const first = this.#queue.peek();
-      if (batch === undefined && first === undefined) return;
+      if (batch === undefined ? first === undefined : this.#dropIfWithdrawn(batch)) return;
       // Assign a sequence number only when the batch can be sent. Until then, a timeout can safely
       // be reported as "not committed".
       const estimate = batch ? batchBytes(batch) : (first?.bytes ?? 0) + 8;
@@ -539,14 +540,20 @@ export class WriteLane implements TransmissionOwner {
     );
   }
 
-  /** See `Core.dropAbandonedWrites`. The session can skip only its oldest batches. */
+  /** See `Core.dropAbandonedWrites`. */
   dropAbandoned(reason: string): void {
-    const outstanding = this.#session?.outstanding ?? [];
-    const oldest = outstanding.slice(0, outstanding.findLastIndex(hasAbandonedCall) + 1);
-    for (const batch of [...this.#carried.filter(hasAbandonedCall), ...oldest]) {
-      if (batch.state === 'live') this.#giveUp(batch, 'UNAVAILABLE', reason);
+    for (const batch of [...this.#carried, ...(this.#session?.outstanding ?? [])]) {
+      if (hasAbandonedCall(batch)) batch.withdrawal = reason;
     }
+  }
+
+  /** The session skips the batch once the earlier ones have ended. Later ones wait for that. */
+  #dropIfWithdrawn(batch: NumberedBatch): boolean {
+    if (batch.withdrawal === undefined) return false;
+    this.#giveUp(batch, 'UNAVAILABLE', batch.withdrawal);
+    batch.state = 'dead';
     this.#dropGivenUp();
+    return true;
   }
 
   /** Fails all calls. Writes that were sent and not rejected may still take effect. */

@@ -50,8 +50,7 @@ export class WriteSession {
 
   /**
    * Returns the batches to send now, in order, up to the last one that callers wait for. A `dead`
-   * batch (reported as not committed) must never be sent, so it blocks later batches until it
-   * reaches the front and is dropped.
+   * batch must never be sent, so it blocks later batches until it reaches the front and is dropped.
    */
   toSend(): NumberedBatch[] {
     const batches: NumberedBatch[] = [];
@@ -64,7 +63,7 @@ export class WriteSession {
     return batches;
   }
 
-  /** True while a batch that was reported as not committed keeps later ones from being sent. */
+  /** True while a `dead` batch keeps later ones from being sent. */
   get isBlocked(): boolean {
     return this.outstanding.some(({ state }) => state === 'dead');
   }

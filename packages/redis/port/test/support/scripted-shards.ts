@@ -38,6 +38,7 @@ export function connection({ replyRoom = Infinity, padding = 0 } = {}) {
   const inFlight = [];
   const effects = [];
   const written = [];
+  const input = { sinceMs: undefined };
   const submit = (caller, op) => {
     const { isDryRun, units } = caller.request ?? op.request ?? decodeCommandRequest(op.value);
     const respond = (count = units.length) => {
@@ -88,8 +89,8 @@ export function connection({ replyRoom = Infinity, padding = 0 } = {}) {
     origin: { principal: '' },
     database: 0,
     libraryName: 'node-redis',
-    get activeMs() {
-      return calls.deadlineClockMs();
+    get inputSinceMs() {
+      return input.sinceMs ?? calls.deadlineClockMs();
     },
     protocol: 2,
     replyRoom,
@@ -118,5 +119,5 @@ export function connection({ replyRoom = Infinity, padding = 0 } = {}) {
     while (inFlight.length > 0) await respond(0);
   };
   const keyIn = (shard) => KEYS.find((one) => groups.slots[port.shards.slotOf(one, 0)] === shard);
-  return { pipeline, port, inFlight, effects, written, add, reshard, respond, drain, keyIn };
+  return { pipeline, port, inFlight, effects, written, input, add, reshard, respond, drain, keyIn };
 }

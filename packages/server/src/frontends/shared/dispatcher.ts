@@ -26,6 +26,7 @@ import {
 } from '@cashe/engine/handlers';
 import {
   type Frontend,
+  type Hang,
   NodeShards,
   type OpRunOptions,
   type RequestDispatch,
@@ -347,7 +348,7 @@ export class Dispatcher implements RequestDispatch {
     return this.#stalls.checkWritersAfterHang(isInDoubt);
   }
 
-  takeHang(client: object): boolean {
+  takeHang(client: object): Hang | undefined {
     return this.#stalls.takeHang(client);
   }
 

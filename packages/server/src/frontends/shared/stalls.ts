@@ -7,6 +7,7 @@
  * That includes the writes in the proxy sessions, which would resend them to a new leader. So those
  * sessions send nothing until the frontends have aborted the calls of the clients that have left.
  */
+import { GIVE_UP_MS_MIN, type Hang } from '@cashe/frontend';
 import { realClock } from '@cashe/frontend/system';
 import { everyOnGrid } from '../../system/real-time.js';
 
@@ -18,11 +19,10 @@ const BACKLOG_MS = 1_000;
  * that TCP sends again. This is TCP's longest wait before a retransmission.
  */
 const LATE_ARRIVALS_MS = 120_000;
-/** Redis clients leave a silent node after about three seconds. */
-const HANG_MS_MIN = 2_000;
+const LONG_HANG_MS = 2_000;
 /** A hang's input has all been seen once no further client has had any for this many polls. */
 const QUIET_POLLS = 4;
-const POLLS_MAX = 100;
+const POLLS_MAX: Readonly<Record<Hang, number>> = { short: 10, long: 100 };
 
 export class Stalls {
   readonly #stallMs: () => number;
@@ -32,6 +32,7 @@ export class Stalls {
   #resumedMs = -Infinity;
   /** The clients that have taken the latest hang, for as long as others may follow. */
   #takers: Set<object> | undefined;
+  #hangMs = 0;
   /** The hangs whose writers are being checked. */
   #checkCount = 0;
   readonly #writerChecks = new Set<() => boolean>();
@@ -47,11 +48,11 @@ export class Stalls {
     return this.#sinceStallMs() < LATE_ARRIVALS_MS ? this.#readOn() : undefined;
   }
 
-  takeHang(client: object): boolean {
+  takeHang(client: object): Hang | undefined {
     this.#sinceStallMs();
-    if (this.#takers === undefined || this.#takers.has(client)) return false;
+    if (this.#takers === undefined || this.#takers.has(client)) return undefined;
     this.#takers.add(client);
-    return true;
+    return this.#hang;
   }
 
   /** Whether the proxy sessions must send nothing now. */
@@ -76,6 +77,16 @@ export class Stalls {
     this.#timer.cancel();
   }
 
+  get #hang(): Hang {
+    return this.#hangMs > LONG_HANG_MS ? 'long' : 'short';
+  }
+
+  /** Rises while a hang is handled, or a node whose every iteration is slow would serve nothing. */
+  get #hangMsMin(): number {
+    const isHandling = this.#takers !== undefined || this.#checkCount > 0;
+    return isHandling ? Math.min(2 * this.#hangMs, LONG_HANG_MS) : GIVE_UP_MS_MIN;
+  }
+
   async #readOn(): Promise<void> {
     do await this.#pollSockets();
     while (this.#sinceStallMs() < BACKLOG_MS);
@@ -85,7 +96,7 @@ export class Stalls {
   async #offerHang(): Promise<void> {
     const takers = new Set<object>();
     this.#takers = takers;
-    for (let polls = 0, quiet = 0; polls < POLLS_MAX && quiet < QUIET_POLLS; polls++) {
+    for (let polls = 0, quiet = 0; polls < POLLS_MAX[this.#hang] && quiet < QUIET_POLLS; polls++) {
       const { size } = takers;
       await this.#pollSockets();
       quiet = takers.size === size ? quiet + 1 : 0;
@@ -106,7 +117,8 @@ export class Stalls {
     const nowMs = realClock.nowMs();
     const gapMs = nowMs - this.#awakeMs;
     if (gapMs > 2 * CHECK_MS && gapMs > this.#stallMs()) this.#resumedMs = nowMs;
-    if (gapMs > HANG_MS_MIN) {
+    if (gapMs > this.#hangMsMin) {
+      this.#hangMs = gapMs;
       void this.#offerHang();
       void this.#checkWriters();
     }

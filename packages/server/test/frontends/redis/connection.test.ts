@@ -40,6 +40,26 @@ describe('a pipeline', () => {
     expect(leader.requests).toEqual([]);
   });
 
+  it('gets all its errors after one timeout, before a node that is cut off closes it', async () => {
+    const client = await start({ limits: { isolationMs: 10 } });
+    const { calls } = leader;
+    const increment = encodeCommand(['INCR', 'a']);
+    client.write(increment.repeat(10_000) + increment.slice(0, 5));
+    const request = await leader.next();
+    const [startedMs, timedOutMs] = [calls.unpausedClockMs(), request.deadlineMs + 1_000];
+    calls.leaders = () => [{ group: 0, nodeId: '' }];
+    calls.deadlineClockMs = () => timedOutMs;
+    request.fail('DEADLINE_EXCEEDED', 'notCommitted');
+    calls.unpausedClockMs = () => startedMs;
+    leader.setServing(false);
+    calls.unpausedClockMs = () => startedMs + 15;
+    await until(() => JSON.stringify(leader.log.lines).includes('no leader'), 'the warning');
+    client.write(increment.slice(5));
+    for (let n = 0; n <= 10_000; n++) expect(await client.read()).toMatch(/^-(NOTRUN )?TRYAGAIN/);
+    await client.closed;
+    expect(leader.requests).toEqual([]);
+  });
+
   it('is one request, and keeps local replies and errors in their places', async () => {
     const client = await start();
     const replies = client.pipeline('SET a 1', 'PING', 'NOPE', 'GET', 'MULTI', 'GET a', 'EXEC');

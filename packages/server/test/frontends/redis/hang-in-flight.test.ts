@@ -1,4 +1,4 @@
-// Commands that a node has read before a hang run only if their client still waits.
+// Commands that a node has read before a hang or an outage run only if their client still waits.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -7,6 +7,7 @@ import { Code, Outcome } from '@cashe/codec';
 import { realClock } from '@cashe/frontend/system';
 import { NodeCalls, rejectedRequest } from '@cashe/host';
 import { afterAll, beforeAll, describe, expect, it, jest } from '@jest/globals';
+import { Dispatcher } from '../../../src/frontends/shared/dispatcher.js';
 import { TestCa } from '../../support/certificates.js';
 import { encodeCommand, RespClient, startRedisNodes } from '../../support/redis-nodes.js';
 
@@ -14,11 +15,37 @@ let hungMs = 0;
 const nowMs = realClock.nowMs.bind(realClock);
 jest.spyOn(realClock, 'nowMs').mockImplementation(() => nowMs() + hungMs);
 const write = jest.spyOn(NodeCalls.prototype, 'write');
+const takeHang = jest.spyOn(Dispatcher.prototype, 'takeHang');
 
 /** How an attempt that was on its way to the leader ends. The session then sends it again. */
 const ENDS = {
   rejected: { code: Code.NOT_LEADER, outcome: Outcome.NOT_COMMITTED },
   lost: { code: Code.UNKNOWN_OUTCOME, outcome: Outcome.UNKNOWN },
+};
+
+/** Ways in which a client's timeout passes. Each calls `leave` at its end. */
+const DELAYS = {
+  'a long hang': async (_other: RespClient, leave: () => void) => {
+    leave();
+    hungMs += 3_000;
+  },
+  'a short hang': async (other: RespClient, leave: () => void) => {
+    // The node is done with the previous test's hang once no client has taken it for some polls.
+    const node = takeHang.mock.contexts.at(-1);
+    while (node.takeHang({})) for (let n = 0; n < 6; n++) await node.pollSockets();
+    await other.call('PING');
+    leave();
+    hungMs += 600;
+  },
+  // The node runs all the time, and has seen the client leave before the attempt ends.
+  'a cut link': async (other: RespClient, leave: () => void, isGone: () => Promise<boolean>) => {
+    for (let step = 0; step < 6; step++) {
+      hungMs += 100;
+      await other.call('PING');
+    }
+    leave();
+    while (!(await isGone()));
+  },
 };
 
 /** Keeps the next write from the leader. Resolves to a function that ends that attempt. */
@@ -81,12 +108,15 @@ describe.each([
   describe.each(['rejected', 'lost'] as const)('with an attempt that was %s', (end) => {
     const leavings = hasTls ? ['end', 'destroy'] : ['end', 'resetAndDestroy'];
 
-    it.each(leavings)('runs nothing more after the client has called %s', async (leave) => {
+    const isVaried = port === 'ordinary' && !hasTls;
+    const delays = isVaried ? Object.keys(DELAYS) : ['a long hang'];
+    const cases = delays.flatMap((delay) => leavings.map((leave) => [delay, leave]));
+
+    it.each(cases)('runs nothing more after %s and a call of %s', async (delay, leave) => {
       const { client, other, key, endAttempt, isGone } = await busyClient();
       const subscriber = connect();
       await subscriber.call('SUBSCRIBE', key);
-      client.socket[leave]();
-      hungMs += 3_000;
+      await DELAYS[delay](other, () => client.socket[leave](), isGone);
       endAttempt(end);
       while (!(await isGone()));
       expect(await other.call('APPEND', key, 'new')).toBe(3);
@@ -104,6 +134,14 @@ describe.each([
     });
   });
 
+  it('sees a client leave a stuck request behind a long pipeline', async () => {
+    const { client, other, key, endAttempt, isGone } = await busyClient();
+    client.socket.end(encodeCommand(['APPEND', key, 'old']).repeat(20_000));
+    while (!(await isGone()));
+    endAttempt('lost');
+    expect(await other.call('APPEND', key, 'new')).toBe(3);
+  });
+
   it("does not resend an abandoned write for the sake of other clients' writes", async () => {
     const send = async () => {
       const [client, key, held] = [connect(), `key${count++}`, holdWrite()];
@@ -114,10 +152,7 @@ describe.each([
     abandoned.client.socket.end();
     hungMs += 3_000;
     for (const { endAttempt } of [earlier, abandoned, later]) endAttempt('lost');
-    expect([await earlier.reply, await later.reply]).toEqual([
-      expect.stringMatching(/^-UNKNOWN/),
-      1,
-    ]);
+    expect([await earlier.reply, await later.reply]).toEqual([1, 1]);
     expect(await later.client.call('GET', abandoned.key)).toBe(null);
   });
 });

@@ -44,6 +44,7 @@ export async function scriptedLeader({
   const clients = [];
   const core = {
     hasRoom: () => true,
+    dropAbandonedWrites: () => undefined,
     abort: (call) => call.fail('UNKNOWN_OUTCOME', 'unknown'),
     submit: (caller, op) => {
       const given = caller.request ?? op.request;
@@ -77,7 +78,7 @@ export async function scriptedLeader({
     runOps,
     output,
     contain: (_where, callback) => callback(),
-    takeHang: () => false,
+    takeHang: () => undefined,
     checkWritersAfterHang: subscribe,
     pollSockets: async () => undefined,
     reporters: { calls: () => undefined, rejected: (reason) => rejections.push(reason) },

@@ -43,15 +43,29 @@ it('reads on before every call that may have been sent during a long stall', asy
 
 it('tells each client of a hang once, for as long as further clients turn up', async () => {
   const first = {};
-  expect(stalls.takeHang(first)).toBe(false);
+  expect(stalls.takeHang(first)).toBe(undefined);
   hungMs += 3_000;
-  expect([stalls.takeHang(first), stalls.takeHang(first)]).toEqual([true, false]);
+  expect([stalls.takeHang(first), stalls.takeHang(first)]).toEqual(['long', undefined]);
   for (let n = 0; n < 20; n++) {
     await jest.advanceTimersByTimeAsync(100);
-    expect(stalls.takeHang({})).toBe(true);
+    expect(stalls.takeHang({})).toBe('long');
   }
   await jest.advanceTimersByTimeAsync(500);
-  expect(stalls.takeHang({})).toBe(false);
+  expect(stalls.takeHang({})).toBe(undefined);
   hungMs += 3_000;
-  expect(stalls.takeHang(first)).toBe(true);
+  expect(stalls.takeHang(first)).toBe('long');
+});
+
+it('reports a short hang, but releases the sessions of a node that stays slow', async () => {
+  hungMs += 400;
+  expect(stalls.takeHang({})).toBe(undefined);
+  hungMs += 600;
+  expect([stalls.takeHang({}), stalls.holdsSessions]).toEqual(['short', true]);
+  for (let n = 0; n < 5 && stalls.holdsSessions; n++) {
+    hungMs += 600;
+    await jest.advanceTimersToNextTimerAsync();
+  }
+  expect(stalls.holdsSessions).toBe(false);
+  hungMs += 1_300;
+  expect(stalls.holdsSessions).toBe(true);
 });

@@ -608,7 +608,15 @@ export interface ForwardedWrite {
   /** As in ReadIndexRequest. They come with the write, so that it does not evict these keys. */
   recencyHints: Uint8Array[];
   /** The forwarding node cannot reach the leader, and asks the receiver to pass the request on. */
-  needsRelay?: boolean | undefined;
+  needsRelay?:
+    | boolean
+    | undefined;
+  /** The sender's Unix time in ms, if the receiver must reject a delayed write. */
+  sentMs?:
+    | number
+    | undefined;
+  /** The receiver has rejected this batch before, and now accepts it with any delay. */
+  isResent?: boolean | undefined;
 }
 
 /** ForwardedRead is a read batch and the client's identity. */
@@ -5723,7 +5731,15 @@ export const ForwardRequest: MessageFns<ForwardRequest> = {
 };
 
 function createBaseForwardedWrite(): ForwardedWrite {
-  return { batch: undefined, principal: "", address: "", recencyHints: [], needsRelay: undefined };
+  return {
+    batch: undefined,
+    principal: "",
+    address: "",
+    recencyHints: [],
+    needsRelay: undefined,
+    sentMs: undefined,
+    isResent: undefined,
+  };
 }
 
 export const ForwardedWrite: MessageFns<ForwardedWrite> = {
@@ -5742,6 +5758,12 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     }
     if (message.needsRelay !== undefined) {
       writer.uint32(40).bool(message.needsRelay);
+    }
+    if (message.sentMs !== undefined) {
+      writer.uint32(48).uint64(message.sentMs);
+    }
+    if (message.isResent !== undefined) {
+      writer.uint32(56).bool(message.isResent);
     }
     return writer;
   },
@@ -5799,6 +5821,22 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
             message.needsRelay = reader.bool();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.sentMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.isResent = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5826,6 +5864,16 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
         : isSet(object.needs_relay)
         ? globalThis.Boolean(object.needs_relay)
         : undefined,
+      sentMs: isSet(object.sentMs)
+        ? globalThis.Number(object.sentMs)
+        : isSet(object.sent_ms)
+        ? globalThis.Number(object.sent_ms)
+        : undefined,
+      isResent: isSet(object.isResent)
+        ? globalThis.Boolean(object.isResent)
+        : isSet(object.is_resent)
+        ? globalThis.Boolean(object.is_resent)
+        : undefined,
     };
   },
 
@@ -5846,6 +5894,12 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     if (message.needsRelay !== undefined) {
       obj.needsRelay = message.needsRelay;
     }
+    if (message.sentMs !== undefined) {
+      obj.sentMs = Math.round(message.sentMs);
+    }
+    if (message.isResent !== undefined) {
+      obj.isResent = message.isResent;
+    }
     return obj;
   },
 
@@ -5861,6 +5915,8 @@ export const ForwardedWrite: MessageFns<ForwardedWrite> = {
     message.address = object.address ?? "";
     message.recencyHints = object.recencyHints?.map((e) => e) || [];
     message.needsRelay = object.needsRelay ?? undefined;
+    message.sentMs = object.sentMs ?? undefined;
+    message.isResent = object.isResent ?? undefined;
     return message;
   },
 };
