@@ -53,12 +53,13 @@ describe('comparison statistics', () => {
         },
       };
     };
-    // The first rate of each system is its warm-up.
+    // The warm-up ends after four rates without a gain, and three rounds follow.
     const trials = [
-      trialOf('Cashe, SDK', [1, 500, 300, 400]),
-      trialOf('Redis, ioredis', [1, 1_000, 1_000, 500]),
+      trialOf('Cashe, SDK', [100, 200, 190, 370, 400, 410, 380, 400, 390, 500, 300, 400]),
+      trialOf('Redis, ioredis', [900, 900, 900, 900, 900, 1_000, 1_000, 500]),
     ];
     const series = await runRounds(trials, { seconds: 1, warmupSeconds: 1, rounds: 3 });
+    expect(series.map(({ coldSeconds }) => coldSeconds)).toEqual([3, 0]);
     const ratios = ['Redis, ioredis', 'etcd'].map((theirs) => systemRatio('Cashe, SDK', theirs));
     expect(`${rateTable(series, ratios)}\n\n${costTable(series)}`.split('\n')).toEqual([
       '| Case | Cashe, SDK | Redis, ioredis | Cashe, SDK : Redis, ioredis |',

@@ -7,13 +7,7 @@ import { describeMachine, machineText } from '../common/machine.js';
 import { type HasPid, peakResidentBytes } from '../common/thread-time.js';
 import { etcdVersion, RivalServer, redisVersion } from '../compare/rival-server.js';
 import { LoadProcess } from '../load/load-process.js';
-import {
-  measure,
-  measureFlags,
-  measureOptionsOf,
-  WARM_UPS_MIN,
-  withOwned,
-} from '../rounds/measure.js';
+import { measure, measureFlags, measureOptionsOf, withOwned } from '../rounds/measure.js';
 import type { RoundOptions } from '../rounds/options.js';
 import type { Series } from '../rounds/rounds.js';
 import type { Trial } from '../rounds/trial.js';
@@ -34,8 +28,7 @@ ${caseNamesText}
 
   --cases LIST    names, in which * stands for any text, as in 'set-64b-*,get-*'; default all
   --seconds N     duration of each run; default 0.4
-  --warm-up N     seconds per case and system; default 1.5. A system gets at least ${WARM_UPS_MIN}
-                  times that
+  --warm-up N     seconds per step of the warm-up, which ends at a steady rate; default 1
   --rounds N      default 5
   --baseline DIR  measures another built checkout in the place of etcd and Redis
   --profile DIR   after the rounds, runs each case on Cashe again under the CPU profiler
@@ -121,7 +114,7 @@ async function compareUnary(
 }
 
 async function run(args: readonly string[]): Promise<number> {
-  const { values } = parseCommand({ args: [...args], options: measureFlags('0.4', '1.5', '5') });
+  const { values } = parseCommand({ args: [...args], options: measureFlags('0.4', '1', '5') });
   if (values.help) {
     say(usage);
     return 0;

@@ -17,7 +17,16 @@ import { withOwned } from '../rounds/measure.js';
 import { median, ratiosOf } from '../rounds/ratios.js';
 import { casheSubjects, etcdSubject, ROW_COUNT, redisSubject, type Subject } from './subjects.js';
 
-const CASES = ['etcd', 'get', 'cached', 'scope', 'follower', 'port-leader', 'port-follower'];
+const CASES = [
+  'etcd',
+  'get',
+  'cached',
+  'scope',
+  'lease',
+  'follower',
+  'port-leader',
+  'port-follower',
+];
 
 const usage = `usage: npm run bench -- hit [options]
 
@@ -28,6 +37,7 @@ Needs Linux, redis-server, and for etcd also etcd and npm ci --prefix tools/benc
   etcd            three nodes of etcd, through etcd3 on the leader
   get             the SDK's get
   cached, scope   a cached function, without and with a scope for each request
+  lease           a cached function with near: { lease: true }
   follower        the SDK's get, with readFrom naming a follower's zone
   port-leader     ioredis on the leader's Redis port; port-follower on a follower's
 

@@ -97,12 +97,14 @@ export async function casheSubjects(setup: Setup): Promise<Subject[]> {
   await fill(setup, (key, text) => cashe.set(key, text));
   const cached = cashe.cached('row', async (id: number) => rowOf(id));
   for (let id = 0; id < ROW_COUNT; id++) await cached(id);
+  const leased = cashe.cached('leased', async (id: number) => rowOf(id), { near: { lease: true } });
   const leaderPort = await redisAt(leader.redis, setup);
   const followerPort = await redisAt(follower.redis, setup);
   const ways: Omit<Subject, 'servers'>[] = [
     { name: 'get', read: reader((key) => cashe.get(key)) },
     { name: 'cached', read: cached },
     { name: 'scope', read: cached, wrap: (request) => cashe.scope(request) },
+    { name: 'lease', read: leased },
     { name: 'follower', read: reader((key) => nearFollower.get(key)) },
     { name: 'port-leader', read: reader((key) => leaderPort.get(key)) },
     { name: 'port-follower', read: reader((key) => followerPort.get(key)) },

@@ -5,7 +5,7 @@ import { describeMachine, machineText } from '../common/machine.js';
 import { redisVersion } from '../compare/rival-server.js';
 import { roundFlags, roundOptionsOf, roundUsage } from '../rounds/options.js';
 import { profile } from '../rounds/profile.js';
-import { costTable, rateTable, systemRatio } from '../rounds/report.js';
+import { costTable, rateTable, systemRatio, warmUpText } from '../rounds/report.js';
 import { runRounds } from '../rounds/rounds.js';
 import type { Trial } from '../rounds/trial.js';
 import { type BullMq, librariesDir, loadBullMq, runJobs } from './bullmq.js';
@@ -96,7 +96,7 @@ async function run(args: readonly string[]): Promise<number> {
     );
     const series = await runRounds(trials, options);
     const ratios = [systemRatio('Cashe', 'Baseline'), systemRatio('Cashe', 'Redis')];
-    say(`\n${rateTable(series, ratios)}\n\n${costTable(series)}`);
+    say(`\n${rateTable(series, ratios)}\n\n${costTable(series)}\n\n${warmUpText(series)}`);
     const { profileDir, seconds } = options;
     if (profileDir === undefined) return 0;
     for (const trial of trials) {

@@ -4,11 +4,10 @@ import { say, UsageError } from '../common/command-line.js';
 import { allThreadsMicros, type HasPid } from '../common/thread-time.js';
 import { type RoundOptions, roundOptionsOf } from './options.js';
 import { profile } from './profile.js';
+import { warmUpText } from './report.js';
 import { runRounds, type Series } from './rounds.js';
 import type { Trial } from './trial.js';
 
-/** V8 needs a total time under load, so with fewer cases than this, each warms up for longer. */
-export const WARM_UPS_MIN = 10;
 /** Servers count as quiet if together they use less than this part of a core. */
 const QUIET_CORE_SHARE = 0.4;
 const QUIET_SAMPLE_MS = 30;
@@ -80,9 +79,8 @@ export async function measure(
       await waitUntilQuiet(processes);
     },
   }));
-  const caseCount = new Set(trials.map(({ caseName }) => caseName)).size;
-  const warmupSeconds = options.warmupSeconds * Math.max(1, WARM_UPS_MIN / caseCount);
-  const series = await runRounds(quietTrials, { ...options, warmupSeconds });
+  const series = await runRounds(quietTrials, options);
+  say(`\n${warmUpText(series)}`);
   const { profileDir, seconds } = options;
   if (profileDir === undefined) return series;
   for (const trial of quietTrials) {

@@ -16,7 +16,7 @@ export interface RoundOptions {
 }
 
 export const roundUsage = `  --seconds N         duration of each run; default 0.7
-  --warm-up N         warm-up seconds per case and system; default 1.5
+  --warm-up N         seconds per step of the warm-up, which ends at a steady rate; default 1
   --rounds N          default 9
   --round-trip-ms N   adds this much to each round trip between servers, but not to the clients'
   --sync-ms N         adds this much to each disk sync; needs Linux and a C compiler
@@ -27,7 +27,7 @@ export const roundUsage = `  --seconds N         duration of each run; default 0
 
 export const roundFlags = {
   seconds: { type: 'string', default: '0.7' },
-  'warm-up': { type: 'string', default: '1.5' },
+  'warm-up': { type: 'string', default: '1' },
   rounds: { type: 'string', default: '9' },
   'round-trip-ms': { type: 'string', default: '0' },
   'sync-ms': { type: 'string', default: '0' },

@@ -84,3 +84,13 @@ function filledColumns(head: readonly string[], rows: readonly (readonly string[
   const isFilled = head.map((_, column) => rows.some((row) => row[column] !== ''));
   return markdownTable([head, ...rows].map((row) => row.filter((_, column) => isFilled[column])));
 }
+
+/** Each system's first case is the one that starts cold. */
+export function warmUpText(all: readonly Series[]): string {
+  const lines = [...new Set(all.map(({ system }) => system))].map((system) => {
+    const own = all.filter((one) => one.system === system);
+    const times = own.map(({ caseName, coldSeconds }) => `${caseName} ${+coldSeconds.toFixed(1)}`);
+    return `- ${system}: ${times.join(', ')}`;
+  });
+  return ['Seconds of load until 90 % of the steady rate:', ...lines].join('\n');
+}

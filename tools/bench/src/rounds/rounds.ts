@@ -4,10 +4,13 @@
  */
 import type { RoundOptions } from './options.js';
 import { type Sample, sampleOf, type Trial } from './trial.js';
+import { warmUp } from './warm-up.js';
 
 export interface Series {
   readonly caseName: string;
   readonly system: string;
+  /** The load that the system needed to get near its steady rate, after that of earlier cases. */
+  readonly coldSeconds: number;
   /** One measurement per round. */
   readonly samples: readonly Sample[];
 }
@@ -18,13 +21,15 @@ export async function runRounds(
   { seconds, warmupSeconds, rounds }: Pick<RoundOptions, 'seconds' | 'warmupSeconds' | 'rounds'>,
 ): Promise<Series[]> {
   // Warm up all cases before measuring any, because each new case triggers JIT recompilation.
-  for (const trial of trials) await sampleOf(trial, warmupSeconds);
-  const runs = trials.map((trial) => ({ trial, samples: [] as Sample[] }));
+  const runs: { trial: Trial; coldSeconds: number; samples: Sample[] }[] = [];
+  for (const trial of trials) {
+    runs.push({ trial, coldSeconds: await warmUp(trial, warmupSeconds), samples: [] });
+  }
   for (let round = 0; round < rounds; round += 1) {
     // Reverse the order in every other round to cancel out ordering effects.
     for (const { trial, samples } of round % 2 === 0 ? runs : runs.toReversed()) {
       samples.push(await sampleOf(trial, seconds));
     }
   }
-  return runs.map(({ trial: { caseName, system }, samples }) => ({ caseName, system, samples }));
+  return runs.map(({ trial: { caseName, system }, ...rest }) => ({ caseName, system, ...rest }));
 }

@@ -32,7 +32,7 @@ ${namesText(GROUP_JOBS)}
 
   --cases LIST    names, in which * stands for any text, as in 'get-1mb-*,hash-*'; default all
   --seconds N     duration of each run; default 0.3
-  --warm-up N     seconds per case and client; default 0.5, and more with few cases
+  --warm-up N     seconds per step of the warm-up, which ends at a steady rate; default 1
   --rounds N      default 3
   --baseline DIR  measures the server and SDK of another built checkout in the place of etcd
   --profile DIR   after the rounds, runs each case on Cashe again under the CPU profiler
@@ -123,7 +123,7 @@ async function compareMemory(systems: readonly System[], cases: readonly Case[])
 }
 
 async function run(args: readonly string[]): Promise<number> {
-  const { values } = parseCommand({ args: [...args], options: measureFlags('0.3', '0.5', '3') });
+  const { values } = parseCommand({ args: [...args], options: measureFlags('0.3', '1', '3') });
   if (values.help) {
     say(usage);
     return 0;
