@@ -122,7 +122,16 @@ describe('serve', () => {
           },
           access: { roles: [], bindings: [], tokens: [] },
           omittedAccess: [],
-          safeguards: { inUse: ['http.metrics'], lacking: ['listen.host', 'http.allowed_hosts'] },
+          safeguards: {
+            inUse: ['http.metrics'],
+            lacking: [
+              'listen.host',
+              'listen.client',
+              'listen.raft',
+              'http.rest',
+              'http.allowed_hosts',
+            ],
+          },
           waitForJoin: false,
           zone: '',
           insecure: true,

@@ -114,7 +114,9 @@ export const safeguards: { readonly [Key in OptionKey]?: Safeguard } = {
 const safeguardKeys = Object.keys(safeguards) as OptionKey[];
 
 export function safeguardsOf(options: SpecifiedOptions): Safeguards {
-  const isSet = (key: OptionKey): boolean => options[key] !== undefined;
+  // An unset shell variable turns `$HOST:3000` into an address without a host.
+  const isSet = (key: OptionKey): boolean =>
+    options[key] !== undefined && !entryKeys.some((one) => one === key && hasNoHost(options[one]));
   return {
     inUse: safeguardKeys.filter((key) => isSet(key) && safeguards[key]?.isStrict(options)),
     lacking: safeguardKeys.filter((key) => !isSet(key) && safeguards[key]?.isMissed(options)),

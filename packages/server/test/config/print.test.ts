@@ -7,6 +7,7 @@ import { effectiveValues } from '../../src/config/effective.js';
 import { parseConfig } from '../../src/config/file.js';
 import { effectiveJson, effectiveYaml } from '../../src/config/print.js';
 import { resolveOptions } from '../../src/config/resolve.js';
+import { lostSafeguardError } from '../../src/config/safeguards.js';
 import { type OptionKey, sectionOf } from '../../src/config/schema.js';
 import { resolve } from '../support/config.js';
 
@@ -167,7 +168,10 @@ describe('any file of valid options', () => {
         const json = resolve({}, JSON.stringify(file, undefined, 1), 'x.json');
         expect(json.options).toEqual(yaml.options);
         const again = resolve({}, printed(yaml), 'printed.yaml');
-        expect(again.options).toEqual(yaml.options);
+        // The printed file spells defaults out, so it lacks fewer options.
+        const { safeguards } = again.options;
+        expect(again.options).toEqual({ ...yaml.options, safeguards });
+        expect(lostSafeguardError(yaml.options.safeguards.inUse, safeguards)).toBeUndefined();
         expect(effectiveValues(again).map(({ value }) => value)).toEqual(
           effectiveValues(yaml).map(({ value }) => value),
         );

@@ -85,6 +85,7 @@ it.each([
   ['listen.host', '10.0.0.1', {}, everywhere],
   ['listen.host', '10.0.0.1', { ...bound, 'redis.listen': ':3' }, everywhere],
   ['listen.client', '10.0.0.1:1', {}, everywhere],
+  ['listen.client', '10.0.0.1:1', { 'listen.client': ':1' }, everywhere],
   ['listen.raft', '10.0.0.1:2', {}, everywhere],
   ['http.rest', '127.0.0.1:3', { 'cluster.genesis': [remote] }, everywhere],
   ['cluster.genesis', [entry], {}, everywhere],
