@@ -179,6 +179,7 @@ const opValues = {
         slots: omittedIfZero,
         keyEpoch: omittedIfZero,
         keyLayout: omittedIfZero,
+        keptLocks: omittedIfZero,
       },
     },
     ScannedKey: { fields: { key: view, type: collectionType } },

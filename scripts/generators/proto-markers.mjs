@@ -22,8 +22,9 @@ const markers = {
     'paging.token': PATH,
     // The response's token. After the last page it is absent or empty.
     'paging.next_token': PATH,
-    // The response's number whose sum over all pages is the call's result.
-    'paging.total': PATH,
+    // The response's numbers whose sums over all pages are the call's result. The first counts what
+    // the call has changed.
+    'paging.total': /^\w+(,\w+)*$/,
     // With `total`: the request's field that asks for a single page, unless it is absent or empty.
     'paging.one_page': PATH,
     // How a stream continues at another node. The client repeats the request:

@@ -151,7 +151,7 @@ export type {
   TransactionResult,
   TransactionStep,
 } from './keys/transaction.js';
-export type { ElectOptions, Leadership, Lock, LockOptions } from './locks/options.js';
+export type { ElectOptions, Leadership, Lock, LockOptions, Registration } from './locks/options.js';
 export type {
   ChannelNames,
   SubscribeOptions,

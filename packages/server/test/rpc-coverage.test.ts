@@ -23,6 +23,7 @@ const leftOut = {
 const renamed = {
   'KV/Execute': 'commands.execute',
   'Locks/Acquire': 'lock',
+  'Locks/Register': 'register',
   'Locks/GetHolder': 'elected',
   'Locks/Observe': 'followElected',
 };

@@ -70,7 +70,7 @@ export function rowOf(messages, service, method) {
     paging: rules.paging && {
       token: pathIn(messages, request, rules.paging.token ?? ''),
       nextToken: pathIn(messages, response, rules.paging.nextToken ?? ''),
-      total: pathIn(messages, response, rules.paging.total),
+      total: rules.paging.total?.split(',').map((path) => pathIn(messages, response, path)),
       onePage: pathIn(messages, request, rules.paging.onePage),
     },
     entryStatuses: pathIn(messages, response, rules.entryStatuses),

@@ -8,6 +8,7 @@ await runSubcommand(process.argv.slice(2), () => import('./overview.js'), {
   caching: () => import('./caching/main.js'),
   blog: () => import('./blog/main.js'),
   light: () => import('./light/main.js'),
+  registrations: () => import('./registrations/main.js'),
   redis: () => import('./port/main.js'),
   follow: () => import('./follow/main.js'),
   transactions: () => import('./transactions/main.js'),

@@ -11,6 +11,7 @@ Each benchmark has its own --help. For throughput, start with grpc.
   caching       stale reads and request times of an application that caches rows
   blog          the same for a blog on PostgreSQL that has no invalidation code
   light         CPU time and wake-ups of a quiet cluster, compared with etcd
+  registrations CPU time for 10,000 registered keys, compared with etcd's leases
   redis         the Redis port, compared with Redis
   follow        the write rates that cashe import --follow can copy
   transactions  MULTI across two shards compared with one

@@ -1,6 +1,14 @@
+import { randomUUID } from 'node:crypto';
 import { asLock, type LockFlagged, lockFlag, type Op, opFor } from '@cashe/codec/api';
 import type { ClientStatus, Core, StatusEvent } from '@cashe/engine';
-import { checkedOptions, invalid, LockWaitQueues, type Time } from '@cashe/engine/api';
+import {
+  checkedOptions,
+  invalid,
+  LockWaitQueues,
+  lockClaim,
+  type OptionTable,
+  type Time,
+} from '@cashe/engine/api';
 import type { Caching, createCaching } from '../caching/caching.js';
 import { APP_VERSION } from '../caching/functions/app-version.js';
 import type { Invalidations } from '../caching/invalidations.js';
@@ -86,8 +94,10 @@ import {
   withWriteOptions,
 } from '../keys/set-entries.js';
 import { prepared, type TransactionRequest, type TransactionResult } from '../keys/transaction.js';
+import { Contender, type LockClient } from '../locks/contender.js';
 import { Elections } from '../locks/election.js';
-import { acquire, type LockClient, runHolding } from '../locks/lock.js';
+import { acquire, runHolding, tryToAcquire, type WaitLimits } from '../locks/lock.js';
+import { lockOpsWith } from '../locks/lock-client.js';
 import { LockMonitor } from '../locks/lock-monitor.js';
 import {
   type ElectOptions,
@@ -95,7 +105,9 @@ import {
   type Lock,
   type LockOptions,
   lockTtlOf,
+  type Registration,
 } from '../locks/options.js';
+import { Registrations } from '../locks/registration.js';
 import type {
   ChannelNames,
   SubscribeOptions,
@@ -133,6 +145,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #lockClient: LockClient;
   readonly #createdCaching: Caching | undefined;
   readonly #elections: Elections;
+  readonly #registrations: Registrations;
   readonly #closeTimeoutMs: number;
   readonly #createdWatches: Watches | undefined;
   readonly #subscriptions: LazySubscriptions;
@@ -185,18 +198,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
     // The lock monitor's background reads are not application calls, so they create no trace spans.
     const untraced = new Calls(core, { ...settings, startSpan: undefined });
     this.#lockClient = {
-      set: async (key, value, options) => {
-        const result = await this.set(key, value, options);
-        if (options.ifAbsent && result.applied) this.#createdCaching?.scopes.acquiredLock();
-        return result;
-      },
-      getEntry: (key, options) => this.getEntry(key, options),
-      delete: (key, options) => this.delete(key, options),
-      touchIf: async (key, revision, ttlMs, timeoutMs) => {
-        const request = { if: [{ key, revision }], then: [{ touch: key, ttlMs }] };
-        return (await this.transaction(request, { timeoutMs })).succeeded;
-      },
-      status: () => core.status(),
+      opsWith: (options) => lockOpsWith(core, this.#calls, options),
+      clusterId: () => core.status().clusterId,
+      onAcquired: () => this.#createdCaching?.scopes.acquiredLock(),
       monitor: new LockMonitor(settings.time, (key, timeoutMs) => {
         const options = { timeoutMs, failOpen: false };
         return untraced.single(
@@ -212,7 +216,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
       calls: this.#calls,
       ownWrites,
       unsent: this.#invalidations.unsent,
-      locks: this,
+      keys: this,
+      locks: this.#lockClient,
       waitQueues: this.#waitQueues,
       client: {
         [APP_VERSION]: settings.appVersion,
@@ -224,6 +229,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#createdCaching = settings.createCaching?.(parts, settings.nearMaxBytes);
     const watch = (keys: WatchOptions<'string'>) => this.watch({ ...keys, as: 'string' });
     this.#elections = new Elections(this.#lockClient, this.#waitQueues, watch);
+    this.#registrations = new Registrations(this.#lockClient, this.#waitQueues);
     this.#closeTimeoutMs = settings.closeTimeoutMs;
     this.#createdWatches = settings.createWatches?.();
     this.#subscriptions = new LazySubscriptions(settings.loadSubscriptions);
@@ -709,18 +715,55 @@ export class Cashe<F extends ValueFormat = 'string'> {
   }
 
   /**
-   * Acquires a distributed lock, waiting while another owner holds it. Rejects with
-   * DEADLINE_EXCEEDED if it is still held at the deadline. The lock is renewed automatically until
-   * it is released, and `lock.token` is its fencing token.
+   * Acquires a distributed lock, waiting while another owner holds it. If it is still held at the
+   * deadline, the error has the code DEADLINE_EXCEEDED and, unlike in an outage, the `reason`
+   * LOCK_HELD. The lock is renewed until it is released, and `lock.token` is its fencing token.
    *
    * Locks share the key space with values, so use a key that holds no value.
    */
   async lock(key: string, options: LockOptions = noOptions): Promise<Lock> {
-    options = checkedOptions(options, optionTables.lock);
-    const { signal } = options;
+    return acquire(...this.#contending(key, options, optionTables.lock), this.#waitQueues);
+  }
+
+  /** Like `lock`, but resolves to undefined at once if the lock is held. An outage rejects. */
+  async tryLock(key: string, options: LockOptions = noOptions): Promise<Lock | undefined> {
+    return tryToAcquire(...this.#contending(key, options, optionTables.tryLock));
+  }
+
+  #contending(key: string, given: LockOptions, table: OptionTable): [Contender, WaitLimits] {
+    const options = checkedOptions(given, table);
+    requireKey(key);
+    const { deadlineMs } = this.#calls.policy(options, key, table);
+    const claim = lockClaim(key, lockTtlOf(options), randomUUID());
+    const contender = new Contender(this.#lockClient, claim, this.#waitQueues.time);
+    return [contender, { deadlineMs, signal: options.signal }];
+  }
+
+  /**
+   * Writes a key that lives as long as this process. The client renews it, puts it back after an
+   * outage, and removes it at `close`. If the process dies, the key expires after `ttlMs`. It is
+   * never evicted or cleared, and watches see no renewals.
+   *
+   * While the key exists, the call waits and then fails like `lock`. The default timeout includes
+   * one TTL, so that a restarted process outwaits its predecessor's key.
+   */
+  async register(
+    key: string,
+    value: string | Uint8Array,
+    options: LockOptions = noOptions,
+  ): Promise<Registration> {
+    options = checkedOptions(options, optionTables.register);
+    requireKey(key);
+    const { signal, timeoutMs } = options;
     const ttlMs = lockTtlOf(options);
-    const { deadlineMs } = this.#calls.policy(options, key, optionTables.lock);
-    return acquire(this.#lockClient, key, ttlMs, { deadlineMs, signal }, this.#waitQueues);
+    const { deadlineMs } = this.#calls.policy(options, key, optionTables.register);
+    const limits = { deadlineMs: deadlineMs + (timeoutMs === undefined ? ttlMs : 0), signal };
+    return this.#registrations.register(
+      key,
+      Buffer.from(setOp({ key, value }, {}).value),
+      ttlMs,
+      limits,
+    );
   }
 
   /**
@@ -787,8 +830,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
   /**
    * Closes the client: ends its watches and subscriptions, and rejects new calls. Calls in flight
    * and the closing of sessions get `closeTimeoutMs` to finish; the remaining calls then fail with
-   * CLOSED. It first finishes its background stores and resigns from its elections, each within
-   * `closeTimeoutMs`. Resolves when all connections are closed. Calling it again is harmless.
+   * CLOSED. It first finishes its background stores, and then ends its elections and
+   * registrations, each within `closeTimeoutMs`. Resolves when all connections are closed. Calling
+   * it again is harmless.
    */
   async close(): Promise<void> {
     const stored = this.#createdCaching?.finish(this.#closeTimeoutMs);
@@ -798,8 +842,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#createdWatches?.end();
     this.#createdCaching?.close();
     this.#subscriptions.end();
-    const resigned = this.#elections.end(this.#closeTimeoutMs);
-    if (resigned !== undefined) await resigned;
+    const ends = [this.#elections, this.#registrations].map((one) => one.end(this.#closeTimeoutMs));
+    if (ends.some((end) => end !== undefined)) await Promise.all(ends);
     await Promise.all([new Promise<void>((done) => this.#core.close(done)), this.#rpcs?.close()]);
   }
 

@@ -65,6 +65,7 @@ import {
   type TransactionResult,
   transactionWithin,
 } from '../keys/transaction.js';
+import type { LockOptions, Registration } from '../locks/options.js';
 import type { WatchEvent, Watching, WatchOptions } from '../streams/options.js';
 import { NamespaceWatch } from './namespace-watch.js';
 import { type NamespaceOptions, optionTables } from './options.js';
@@ -106,6 +107,7 @@ interface BytesClient {
   ): Promise<IncrementResult<number | bigint>>;
   count(options: CountOptions): Promise<number>;
   clear(options: ClearOptions): Promise<number>;
+  register(key: string, value: string | Uint8Array, options?: LockOptions): Promise<Registration>;
   transaction(
     request: TransactionRequest,
     options: AsBytes<TransactionOptions>,
@@ -217,6 +219,12 @@ export class Namespace<T, Given = T> {
     const bytes = this.#encode(full, value);
     const result = await this.#cashe.set(full, bytes, this.#setOptions(options, tables.set));
     return this.#decodeSetResult(full, result);
+  }
+
+  /** Like `Cashe.register`. The namespace's `ttlMs` does not apply. */
+  async register(key: string, value: Given, options?: LockOptions): Promise<Registration> {
+    const full = this.#fullKey(key);
+    return this.#cashe.register(full, this.#encode(full, value), options);
   }
 
   async get(key: string, options: ReadOptions = {}): Promise<T | undefined> {

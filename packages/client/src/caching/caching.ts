@@ -4,7 +4,7 @@ import type { LockWaitQueues, Time } from '@cashe/engine/api';
 import type { Calls } from '../calls/calls.js';
 import type { OwnWrites } from '../calls/own-writes.js';
 import { warnerOf } from '../calls/warnings.js';
-import type { LockClient } from '../locks/lock.js';
+import type { LockClient } from '../locks/contender.js';
 import { CachedFunctions } from './functions/cached-functions.js';
 import { CachedKeys, type Counts, zeroCounts } from './functions/cached-keys.js';
 import { stampMemoryOf } from './functions/change-logs.js';
@@ -13,6 +13,7 @@ import type { FunctionPorts } from './functions/definition.js';
 import { LoadTokens } from './load-tokens.js';
 import type { ClientLoads } from './loading/load.js';
 import { Loads } from './loading/loads.js';
+import type { LoadClient } from './loading/ports.js';
 import { SilentShards } from './loading/silent-shards.js';
 import { Verifier } from './loading/verifier.js';
 import { NamespaceNames } from './namespace-names.js';
@@ -24,6 +25,7 @@ import type { UnsentInvalidations } from './ops/unsent-invalidations.js';
 import type { CachedNearOptions } from './options/caching-options.js';
 
 interface CachingParts extends Pick<Caching, 'calls' | 'client' | 'ownWrites' | 'unsent'> {
+  readonly keys: Pick<LoadClient, 'delete' | 'getEntry' | 'set'>;
   readonly locks: LockClient;
   readonly waitQueues: LockWaitQueues;
 }
@@ -58,7 +60,7 @@ export class Caching {
   readonly #near: NearStore<Uint8Array>;
 
   constructor(parts: CachingParts, maxBytes: number = NEAR_BYTES_MAX_DEFAULT) {
-    const { calls, locks, waitQueues } = parts;
+    const { calls, keys, locks, waitQueues } = parts;
     const { time } = waitQueues;
     this.calls = calls;
     this.time = time;
@@ -66,11 +68,15 @@ export class Caching {
     this.ops = new CacheOps(calls);
     this.scopes = new Scopes(time);
     this.loadTokens = new LoadTokens(calls, this.ops, this.scopes);
-    const ofLoads: LockClient = {
-      set: (...args) => this.ownWrites.ofLoad(() => locks.set(...args)),
-      delete: (...args) => this.ownWrites.ofLoad(() => locks.delete(...args)),
-      getEntry: (...args) => locks.getEntry(...args),
-      status: () => ({ clusterId: locks.status?.().clusterId }),
+    const ofLoads: LoadClient = {
+      set: (...args) => this.ownWrites.ofLoad(() => keys.set(...args)),
+      delete: (...args) => this.ownWrites.ofLoad(() => keys.delete(...args)),
+      getEntry: (...args) => keys.getEntry(...args),
+      opsWith: (options) => {
+        const { read, write } = locks.opsWith(options);
+        return { read, write: (op) => this.ownWrites.ofLoad(() => write(op)) };
+      },
+      clusterId: () => locks.clusterId?.(),
     };
     this.loads = new Loads(ofLoads, waitQueues, this.scopes);
     this.functions = new CachedFunctions(this);

@@ -4,12 +4,13 @@ import { type Op, opFor } from '@cashe/codec';
 import { DELAY_MS_MAX, type OptionTable, realTimers } from '@cashe/engine/api';
 import {
   acquireLock,
-  Claim,
   type Contend,
+  claimOf,
   getHolder,
   type LockCall,
   type LockClaim,
   type RunOp,
+  registerKey,
   releaseLock,
   renewLock,
   type SettledOp,
@@ -17,6 +18,7 @@ import {
   waitMsWithin,
 } from '@cashe/engine/handlers';
 import { type CallOptions, callRules, table, waits } from '../calls/options.js';
+import { submitterOf } from '../locks/lock-client.js';
 import { settling } from './data-calls.js';
 import { type ClientParts, grpcErrorFor, type LocalCall } from './local-call.js';
 import { sendInTurn } from './lone-calls.js';
@@ -28,10 +30,7 @@ interface Request extends Message {
   readonly token: number;
 }
 
-/**
- * The principal that last acquired a lock, and so has proved that it has read permission too. Its
- * next Acquire may write without reading first.
- */
+/** The principal that last acquired a lock, and so has proved that it has read permission too. */
 interface Permitted {
   principal: string | undefined;
 }
@@ -48,8 +47,11 @@ interface Context {
 
 type Handler = (request: Request, context: Context) => Promise<object>;
 
+type ClaimHandler = (request: Request, call: LockCall, context: Context) => Promise<object>;
+
 const handlers: Readonly<Record<string, Handler>> = {
-  '/cashe.v1.Locks/Acquire': ofClaim(acquire),
+  '/cashe.v1.Locks/Acquire': ofClaim(taking(acquireLock)),
+  '/cashe.v1.Locks/Register': ofClaim(taking(registerKey)),
   '/cashe.v1.Locks/Renew': ofClaim(renewLock),
   '/cashe.v1.Locks/Release': ofClaim(releaseLock),
   '/cashe.v1.Locks/GetHolder': (request, { steps }) =>
@@ -77,25 +79,23 @@ function stepTableOf({ name }: Rpc): OptionTable {
 }
 
 function runStep(
-  { calls }: ClientParts,
+  { calls, core }: ClientParts,
   table: OptionTable,
   op: Op,
   options: CallOptions,
 ): Promise<SettledOp> {
-  return calls.single(table, op.key, () => op, asSettled, options);
+  return calls.single(table, op.key, () => op, asSettled, options, submitterOf(core, op));
 }
 
 /** A claim's id depends on the principal, which the nodes report when the client connects. */
-function ofClaim(
-  handle: (request: Request, call: LockCall, context: Context) => Promise<object>,
-): Handler {
+function ofClaim(handle: ClaimHandler): Handler {
   return async (request, context) => {
     const { rpc, parts, steps } = context;
     const { core } = parts;
     const { run, elapsedMs, signal } = steps;
     if (core.principal() === undefined && !core.status().nodes.some(isReady)) {
       // This read waits for a connection, and fails as any call does without one.
-      const settled = await run(opFor.has(new Claim(request.claim, '', run).key));
+      const settled = await run(opFor.has(claimOf(request.claim, '').key));
       if (settled.kind === 'failed' && core.principal() === undefined) throw settled.error;
     }
     const principal = core.principal();
@@ -109,20 +109,18 @@ function ofClaim(
   };
 }
 
-async function acquire(
-  request: Request,
-  call: LockCall,
-  { parts, steps, permitted }: Context,
-): Promise<object> {
-  const { waitQueues } = parts;
-  const { principal } = call;
-  const waitMs = Math.min(steps.waitMs, waitMsWithin(steps.leftMs()));
-  const limits = { deadlineMs: waitQueues.time.nowMs() + waitMs, signal: steps.signal };
-  const contend: Contend = (key, attempt) => waitQueues.contend(key, limits, attempt);
-  const grant = await acquireLock(request, call, contend, permitted.principal === principal);
-  permitted.principal = principal;
-  parts.onLockAcquired();
-  return grant;
+function taking(take: typeof acquireLock): ClaimHandler {
+  return async (request, call, { parts, steps, permitted }) => {
+    const { waitQueues } = parts;
+    const waitMs = Math.min(steps.waitMs, waitMsWithin(steps.leftMs()));
+    const limits = { deadlineMs: waitQueues.time.nowMs() + waitMs, signal: steps.signal };
+    const contend: Contend = (key, attempt) => waitQueues.contend(key, limits, attempt);
+    const mayRead = (): boolean => permitted.principal === call.principal;
+    const grant = await take(request, { ...call, mayRead }, contend);
+    permitted.principal = call.principal;
+    parts.onLockAcquired();
+    return grant;
+  };
 }
 
 function isReady({ state }: { readonly state: string }): boolean {

@@ -63,17 +63,19 @@ export async function totalOf(
   request: Message,
   options: GrpcCallOptions,
 ): Promise<Message> {
-  const name = paging!.total!;
-  let [total, token]: [number, Token | undefined] = [0, undefined];
+  const names = paging!.total!;
+  const totals: Record<string, number> = Object.fromEntries(names.map((one) => [one, 0]));
+  let token: Token | undefined;
   try {
     for (;;) {
       const page: Message = await pageAt(token, paging!, call, request, options);
-      total += page[name] as number;
+      for (const name of names) totals[name]! += page[name] as number;
       token = nextTokenOf(paging!, page);
-      if (token === undefined) return { ...page, [name]: total };
+      if (token === undefined) return { ...page, ...totals };
     }
   } catch (thrown) {
     const error = grpcErrorOf(thrown);
+    const [name, total] = Object.entries(totals)[0]!;
     if (effect === 'read' || total === 0 || !(error instanceof CasheError)) throw error;
     const text = error.message.replace(`${error.code}: `, '');
     const message = `${text}; earlier pages have taken effect (${name}: ${total})`;

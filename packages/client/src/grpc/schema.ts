@@ -36,8 +36,8 @@ export interface Paging {
   /** The path of the request's field that takes the previous page's `nextToken`. */
   readonly token: string;
   readonly nextToken: string;
-  /** The response's field whose sum over all pages the call returns. */
-  readonly total?: string;
+  /** The response's fields whose sums over all pages the call returns. */
+  readonly total?: readonly string[];
   /** The path of the request's field that asks for one page instead of the total. */
   readonly onePage?: string;
 }

@@ -54,6 +54,7 @@ export async function clearPages(
   };
   const { onProgress } = options;
   let [total, next]: [number, Uint8Array | undefined] = [0, undefined];
+  let keptLocks = 0;
   const makeOp = (): Op => opFor.clear(prefix, next);
   try {
     do {
@@ -61,7 +62,8 @@ export async function clearPages(
       const page = await calls.single(table, prefix, makeOp, conversion, options, place);
       total += page.removed;
       next = page.next;
-      onProgress?.(total);
+      keptLocks += page.keptLocks;
+      onProgress?.(total, keptLocks);
     } while (next !== undefined);
     return total;
   } finally {

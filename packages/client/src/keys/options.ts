@@ -53,8 +53,8 @@ export interface ClearOptions extends CallOptions {
   readonly prefix?: string | undefined;
   /** Deletes every key in the cluster. */
   readonly all?: boolean | undefined;
-  /** Called after each batch with the total number of keys deleted so far. */
-  readonly onProgress?: ((removed: number) => void) | undefined;
+  /** Called after each batch with the numbers of keys deleted and of locks left so far. */
+  readonly onProgress?: ((removed: number, keptLocks: number) => void) | undefined;
 }
 
 export interface ScanOptions<F extends ValueFormat> extends CountOptions {

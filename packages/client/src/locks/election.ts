@@ -14,14 +14,17 @@ import {
   holderValue,
   invalid,
   type LockWaitQueues,
+  lockClaim,
   RetryDelays,
   sleep,
   type Time,
 } from '@cashe/engine/api';
 import { abortWith, endable } from '../calls/iterators.js';
 import type { CallOptions } from '../calls/options.js';
+import { textOf } from '../calls/values.js';
 import type { Watching } from '../streams/options.js';
-import { isLockQuotaError, type LockClient, tryToAcquire } from './lock.js';
+import { Contender, type LockClient } from './contender.js';
+import { isLockQuotaError, tryToAcquire } from './lock.js';
 import type { ElectOptions, Leadership, Lock } from './options.js';
 
 /** Errors that retrying cannot fix. */
@@ -79,8 +82,12 @@ export class Elections {
 
   /** Returns the current leader's candidate name, or undefined if there is no leader. */
   async elected(key: string, options: CallOptions): Promise<string | undefined> {
-    const entry = await this.#client.getEntry(key, { ...options, as: 'string', failOpen: false });
-    return candidateOf(entry?.value);
+    return candidateOf((await this.#read(key, options)).holder);
+  }
+
+  async #read(key: string, options: CallOptions): Promise<HolderState> {
+    const { found, revision, value } = await this.#client.opsWith(options).read(key);
+    return { holder: found ? textOf(key, value) : undefined, revision };
   }
 
   /**
@@ -91,11 +98,7 @@ export class Elections {
       abortWith(ended, signal);
       abortWith(ended, this.#closed.signal);
       const stop = ended.signal;
-      const read = async (): Promise<HolderState> => {
-        const options = { signal: stop, as: 'string', failOpen: false } as const;
-        const entry = await this.#client.getEntry(key, options);
-        return { holder: entry?.value, revision: entry?.revision ?? 0 };
-      };
+      const read = (): Promise<HolderState> => this.#read(key, { signal: stop });
       const changes = this.#watch({ key, signal: stop });
       return followHolder(changes, () => readPersistently(this.#time, stop, read), stop);
     });
@@ -107,11 +110,7 @@ export class Elections {
   end(withinMs: number): Promise<unknown> | undefined {
     const details = { outcome: 'notCommitted' } as const;
     this.#closed.abort(new CasheError('CLOSED', 'the client is being closed', details));
-    if (this.#campaigns.size === 0) return undefined;
-    const isOver = new AbortController();
-    const late = sleep(this.#time, withinMs, isOver.signal);
-    const resigned = Promise.allSettled(this.#campaigns);
-    return Promise.race([resigned, late]).finally(() => isOver.abort());
+    return settledWithin(this.#time, [...this.#campaigns], withinMs);
   }
 
   #stopSignal(signal: AbortSignal | undefined): AbortSignal {
@@ -156,20 +155,29 @@ export class Elections {
     const time = this.#time;
     const waiter = this.#waitQueues.createWaiter(key, stop);
     const delays = new RetryDelays(time, stop);
+    const newContender = (): Contender =>
+      new Contender(
+        this.#client,
+        lockClaim(key, ttlMs, holderValue(randomUUID(), candidate)),
+        time,
+      );
+    let contender = newContender();
+    let wasHeld = false;
     try {
       while (!stop.aborted) {
-        // Each attempt has its own id, so that the late cleanup of a failed attempt cannot release
-        // the lock of the next one.
-        const claim = { owner: holderValue(randomUUID(), candidate), ttlMs, time };
-        const limits = { deadlineMs: time.nowMs() + ttlMs, signal: stop };
+        const limits = { deadlineMs: time.nowMs() + ttlMs, signal: stop, wasHeld };
         try {
-          const lock = await tryToAcquire(this.#client, key, claim, limits);
+          const lock = await tryToAcquire(contender, limits);
           if (lock !== undefined) return lock;
           isEstablished = true;
+          wasHeld = true;
           await waiter.next(Number.POSITIVE_INFINITY);
         } catch (error) {
           if (!stop.aborted && isPermanent(error)) throw error;
           if (!isEstablished && isLockQuotaError(error)) throw error;
+          // With the same id, the late cleanup of this attempt could release the next one's lock.
+          contender = newContender();
+          wasHeld = false;
           await delays.next(ttlMs);
         }
       }
@@ -178,6 +186,18 @@ export class Elections {
       waiter.end();
     }
   }
+}
+
+/** Resolves when all tasks have settled, or after `withinMs`. Returns undefined without tasks. */
+export function settledWithin(
+  time: Time,
+  tasks: readonly Promise<unknown>[],
+  withinMs: number,
+): Promise<unknown> | undefined {
+  if (tasks.length === 0) return undefined;
+  const isOver = new AbortController();
+  const late = sleep(time, withinMs, isOver.signal);
+  return Promise.race([Promise.allSettled(tasks), late]).finally(() => isOver.abort());
 }
 
 /** Reads a lock's holder, retrying transient errors until `stop` is aborted. */
@@ -198,7 +218,7 @@ export async function readPersistently(
   return { holder: undefined, revision: 0 };
 }
 
-function isPermanent(error: unknown): boolean {
+export function isPermanent(error: unknown): boolean {
   return !(error instanceof CasheError) || PERMANENT_ERRORS.has(error.code);
 }
 

@@ -1,64 +1,14 @@
 /**
- * The SDK's locks, which run the lock algorithm on the client's methods and renew themselves. A
- * renewal only touches the key, so that a transaction can depend on the fencing token.
+ * The SDK's locks, which wait for their key and renew themselves.
  *
  * The holder counts the TTL from just before it sends a write. The cluster counts it from a later
  * moment, when the leader timestamps that write. So a holder that is cut off gives up the lock
  * before the key expires.
  */
-import { randomUUID } from 'node:crypto';
-import { type LockFlagged, lockFlag, lockQuotaErrors } from '@cashe/codec/api';
-import {
-  CasheError,
-  type Contender,
-  extendLock,
-  type HolderState,
-  isRejected,
-  type LockWaitQueues,
-  type Time,
-  tryLock,
-  unlock,
-  unlockIfHeld,
-  VALIDITY_FRACTION,
-} from '@cashe/engine/api';
-import type { CallOptions, ReadOptions } from '../calls/options.js';
-import type { DeleteOptions, Entry, SetOptions, SetResult } from '../keys/options.js';
-import type { LockMonitor } from './lock-monitor.js';
+import { lockQuotaErrors } from '@cashe/codec/api';
+import { CasheError, type LockWaitQueues, VALIDITY_FRACTION } from '@cashe/engine/api';
+import type { Contender } from './contender.js';
 import type { Lock } from './options.js';
-
-/** The client methods that locks are built on. */
-export interface LockClient {
-  set(
-    key: string,
-    value: string | Uint8Array,
-    options: SetOptions & LockFlagged,
-  ): Promise<SetResult>;
-  getEntry(
-    key: string,
-    options: ReadOptions & { readonly as: 'string' },
-  ): Promise<Entry<string> | undefined>;
-  delete(key: string, options: DeleteOptions): Promise<boolean>;
-  /**
-   * Restarts the key's TTL if the key has this revision, and returns whether it did. Without this
-   * method, each renewal rewrites the key and changes its revision, which is fine if nobody uses
-   * the fencing token.
-   */
-  touchIf?(key: string, revision: number, ttlMs: number, timeoutMs: number): Promise<boolean>;
-  status?(): { readonly clusterId: string | undefined };
-  /** Without a monitor, a holder learns that its key was removed only at the next renewal. */
-  readonly monitor?: LockMonitor;
-}
-
-/**
- * The parameters of a lock acquisition. `owner` is a unique id, which is stored as the key's value.
- */
-interface Claim {
-  readonly ttlMs: number;
-  readonly time: Time;
-  readonly owner: string;
-  /** Invalidating one of these tags releases the lock. */
-  readonly tags?: readonly string[] | undefined;
-}
 
 export interface WaitLimits {
   readonly deadlineMs: number;
@@ -76,28 +26,24 @@ const RETRY_FRACTION = 1 / 30;
  * much time, and an earlier attempt found the lock held, the error says that the lock is held.
  */
 const CONCLUSIVE_ATTEMPT_MS = 1_000;
-/**
- * The options of a background release. The timeout is long, because an overloaded shard sheds calls
- * with short timeouts first.
- */
-const BACKGROUND = { timeoutMs: 15_000 } as const;
 
 /** Retries until the lock is acquired. Rejects with DEADLINE_EXCEEDED at the deadline. */
 export async function acquire(
-  client: LockClient,
-  key: string,
-  ttlMs: number,
+  contender: Contender,
   limits: WaitLimits,
   waitQueues: LockWaitQueues,
-): Promise<Lock> {
-  const { time } = waitQueues;
-  const claim = { ttlMs, time, owner: randomUUID() };
+): Promise<HeldLock> {
+  const { key } = contender.claim;
   const lock = await waitQueues.contend(key, limits, (wasHeld) =>
-    tryToAcquire(client, key, claim, { ...limits, wasHeld }),
+    tryToAcquire(contender, { ...limits, wasHeld }),
   );
-  if (lock !== undefined) return lock;
-  const details = { outcome: 'notCommitted', key } as const;
-  throw new CasheError('DEADLINE_EXCEEDED', 'another owner holds the lock', details);
+  if (lock === undefined) throw lockHeld('DEADLINE_EXCEEDED', key);
+  return lock;
+}
+
+export function lockHeld(code: 'ABORTED' | 'DEADLINE_EXCEEDED', key: string): CasheError {
+  const details = { outcome: 'notCommitted', key, reason: 'LOCK_HELD' } as const;
+  return new CasheError(code, 'another owner holds the lock', details);
 }
 
 /** Releases the lock after `run`. If `run` throws, its error takes precedence over a lost lock. */
@@ -112,21 +58,17 @@ export async function runHolding<T>(lock: Lock, run: (lock: Lock) => T | Promise
 
 /** Makes one attempt. Returns undefined if another owner holds the lock. */
 export async function tryToAcquire(
-  client: LockClient,
-  key: string,
-  claim: Claim,
-  { deadlineMs, signal, wasHeld }: WaitLimits,
-): Promise<Lock | undefined> {
-  const sentMs = claim.time.nowMs();
+  contender: Contender,
+  { deadlineMs, signal, wasHeld = false }: WaitLimits,
+): Promise<HeldLock | undefined> {
+  const { key } = contender.claim;
+  const sentMs = contender.time.nowMs();
   const timeoutMs = Math.max(1, deadlineMs - sentMs);
-  const contender = new ClientContender(client, key, claim, { timeoutMs, signal });
-  // Write without reading first, so that acquiring a lock needs no read permission.
-  const token = await tryLock(contender, true).catch((error: unknown) => {
+  const token = await contender.take(wasHeld, { timeoutMs, signal }).catch((error: unknown) => {
     if (!(error instanceof CasheError)) throw error;
     const isUnknown = error.outcome === 'unknown';
-    // The write may have acquired the lock, so release it in the background. The release first
-    // reads the key; if that read does not see the write, the write will never be applied.
-    if (isUnknown) releaseInBackground(client, key, claim);
+    // The write may have acquired the lock. The release follows it in the call order.
+    if (isUnknown) contender.releaseInBackground();
     if (error.code === 'CLOSED') throw error;
     const isTimeout = !signal?.aborted && (isUnknown || error.code === 'DEADLINE_EXCEEDED');
     if (isTimeout && wasHeld && deadlineMs - sentMs < CONCLUSIVE_ATTEMPT_MS) return undefined;
@@ -138,7 +80,7 @@ export async function tryToAcquire(
       cause: error,
     });
   });
-  return token === undefined ? undefined : new HeldLock(client, { key, ...claim }, token, sentMs);
+  return token === undefined ? undefined : new HeldLock(contender, token, sentMs);
 }
 
 /** Whether a lock's write was rejected because the shard has reached its limit on locks. */
@@ -149,74 +91,10 @@ export function isLockQuotaError(error: unknown): error is CasheError {
   );
 }
 
-/** Releases the lock if the claim holds it, so that waiters need not wait for the TTL to expire. */
-function releaseInBackground(client: LockClient, key: string, claim: Claim): void {
-  unlockIfHeld(new ClientContender(client, key, claim, BACKGROUND)).catch(() => false);
-}
-
-/** Runs a contender's ops as calls of the client, each with the same options. */
-class ClientContender implements Contender {
-  readonly holder: string;
-  readonly isShared: boolean = false;
-  /** A conditional touch needs read permission, which a holder may lack. */
-  #mayTouch = true;
-  readonly #client: LockClient;
-  readonly #key: string;
-  readonly #claim: Claim;
-  readonly #options: CallOptions;
-
-  constructor(client: LockClient, key: string, claim: Claim, options: CallOptions) {
-    this.holder = claim.owner;
-    this.#client = client;
-    this.#key = key;
-    this.#claim = claim;
-    this.#options = options;
-  }
-
-  async read(): Promise<HolderState> {
-    const options = { ...this.#options, as: 'string', failOpen: false } as const;
-    const entry = await this.#client.getEntry(this.#key, options);
-    return { holder: entry?.value, revision: entry?.revision ?? 0 };
-  }
-
-  create(): Promise<number | undefined> {
-    return this.#write({ ifAbsent: true });
-  }
-
-  async extend(ifRevision: number): Promise<number | undefined> {
-    if (this.#mayTouch && this.#client.touchIf !== undefined) {
-      const { ttlMs } = this.#claim;
-      try {
-        const timeoutMs = ttlMs * RENEWAL_FRACTION;
-        const isTouched = await this.#client.touchIf(this.#key, ifRevision, ttlMs, timeoutMs);
-        return isTouched ? ifRevision : undefined;
-      } catch (error) {
-        if (!isRejected(error, 'PERMISSION_DENIED')) throw error;
-        this.#mayTouch = false;
-      }
-    }
-    return this.#write({ ifRevision });
-  }
-
-  remove(ifRevision: number): Promise<boolean> {
-    return this.#client.delete(this.#key, { ...this.#options, ifRevision });
-  }
-
-  async #write(condition: SetOptions): Promise<number | undefined> {
-    const { tags, ttlMs } = this.#claim;
-    // The lock flag protects the key from eviction.
-    const options = { ...this.#options, ttlMs, tags, ...condition, [lockFlag]: true };
-    const { applied, revision } = await this.#client.set(this.#key, this.holder, options);
-    return applied ? revision : undefined;
-  }
-}
-
-class HeldLock implements Lock {
+export class HeldLock implements Lock {
   readonly key: string;
   readonly token: number;
-  readonly #client: LockClient;
-  readonly #claim: Claim;
-  readonly #renewer: Contender;
+  readonly #contender: Contender;
   readonly #clusterId: string | undefined;
   readonly #lost: AbortController = new AbortController();
   /** The revision of this holder's last acknowledged write. */
@@ -231,22 +109,17 @@ class HeldLock implements Lock {
    * still exist.
    */
   #hasLapsed = false;
+  #wasRemoved = false;
   #validUntilMs = 0;
   #wasKept: Promise<boolean> | undefined;
 
-  constructor(
-    client: LockClient,
-    claim: Claim & { readonly key: string },
-    revision: number,
-    sentMs: number,
-  ) {
+  constructor(contender: Contender, revision: number, sentMs: number) {
+    const { claim, client } = contender;
     this.key = claim.key;
     this.token = revision;
-    this.#client = client;
-    this.#claim = claim;
-    const timeoutMs = claim.ttlMs * RENEWAL_FRACTION;
-    this.#renewer = new ClientContender(client, claim.key, claim, { timeoutMs });
-    this.#clusterId = client.status?.().clusterId;
+    this.#contender = contender;
+    this.#clusterId = client.clusterId?.();
+    client.onAcquired?.();
     this.#revision = revision;
     this.#stopMonitoring = client.monitor?.add(this.key, (seen) => this.#onRevision(seen));
     this.#hold(revision, sentMs);
@@ -256,8 +129,21 @@ class HeldLock implements Lock {
     return this.#lost.signal;
   }
 
+  /** Whether the key was deleted or overwritten, as opposed to expired or lost in a rebuild. */
+  get wasRemoved(): boolean {
+    return this.#wasRemoved;
+  }
+
+  get #isValid(): boolean {
+    return this.#contender.time.nowMs() < this.#validUntilMs;
+  }
+
+  stopRenewing(): void {
+    this.#end('the lock was released');
+  }
+
   release(): Promise<boolean> {
-    const isValid = this.#claim.time.nowMs() < this.#validUntilMs;
+    const isValid = this.#isValid;
     const released = this.#release();
     // If the release fails, the holder's clock decides whether the lock was still held.
     this.#wasKept ??= released.catch(() => isValid);
@@ -272,18 +158,20 @@ class HeldLock implements Lock {
 
   async #release(): Promise<boolean> {
     const wasHeld = !this.signal.aborted;
-    this.#end('the lock was released');
+    this.stopRenewing();
     await this.#renewal;
-    const releaseLater = (): void => releaseInBackground(this.#client, this.key, this.#claim);
-    if (this.#hasLapsed) releaseLater();
+    const contender = this.#contender;
+    if (this.#hasLapsed) contender.releaseInBackground();
     if (!wasHeld || this.#isClusterGone) return false;
-    const contender = new ClientContender(this.#client, this.key, this.#claim, {});
-    return unlock(contender, this.#revision, releaseLater);
+    return contender.release(this.#revision).catch((error: unknown) => {
+      contender.releaseInBackground();
+      throw error;
+    });
   }
 
   /** In a rebuilt cluster, another holder's key can have this holder's revision. */
   get #isClusterGone(): boolean {
-    return this.#client.status?.().clusterId !== this.#clusterId;
+    return this.#contender.client.clusterId?.() !== this.#clusterId;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -291,7 +179,8 @@ class HeldLock implements Lock {
   }
 
   #hold(revision: number, sentMs: number): void {
-    const { time, ttlMs } = this.#claim;
+    const { time } = this.#contender;
+    const { ttlMs } = this.#contender.claim;
     this.#revision = revision;
     this.#cancelExpiry?.();
     this.#validUntilMs = sentMs + ttlMs * VALIDITY_FRACTION;
@@ -307,10 +196,14 @@ class HeldLock implements Lock {
   }
 
   #onRevision(revision: number | undefined): void {
-    if (revision === undefined || this.#isClusterGone) this.#end('the lock is gone');
-    // The key has a newer revision. Renew now to find out whether another holder wrote it, or this
-    // holder did in a write whose response was lost.
+    if (revision === undefined || this.#isClusterGone) this.#onGone();
+    // The key has a newer revision. Renew now to find out whether another holder wrote it.
     else if (revision > this.#revision && !this.#isRenewing) this.#renewIn(0);
+  }
+
+  #onGone(): void {
+    this.#wasRemoved = !this.signal.aborted && this.#isValid && !this.#isClusterGone;
+    this.#end('the lock is gone');
   }
 
   #renewIn(delayMs: number): void {
@@ -322,18 +215,18 @@ class HeldLock implements Lock {
         this.#isRenewing = false;
       });
     };
-    this.#cancelNext = this.#claim.time.after(delayMs, renew);
+    this.#cancelNext = this.#contender.time.after(delayMs, renew);
   }
 
   async #renew(): Promise<void> {
-    if (this.#isClusterGone) return this.#end('the lock is gone');
-    const { time, ttlMs } = this.#claim;
+    if (this.#isClusterGone) return this.#onGone();
+    const { time } = this.#contender;
+    const { ttlMs } = this.#contender.claim;
     const sentMs = time.nowMs();
     try {
-      const renewal = await extendLock(this.#renewer, this.#revision);
-      if (renewal?.isExtended) return this.#hold(renewal.revision, sentMs);
-      if (renewal === undefined) this.#end('the lock is gone');
-      else this.#revision = renewal.revision;
+      const options = { timeoutMs: ttlMs * RENEWAL_FRACTION };
+      const revision = await this.#contender.extend(this.#revision, options);
+      return revision === undefined ? this.#onGone() : this.#hold(revision, sentMs);
     } catch (error) {
       // Unless the client was closed, the holder retries until the lock's TTL runs out.
       if (error instanceof CasheError && error.code === 'CLOSED')

@@ -44,6 +44,23 @@ export interface Lock {
   [Symbol.asyncDispose](): Promise<void>;
 }
 
+/** A key that lives as long as this process, until `signal` is aborted. */
+export interface Registration {
+  readonly key: string;
+  /**
+   * Aborted when the registration ends permanently: it was released, its key was deleted or
+   * overwritten (the `reason` of the signal's error is LOCK_LOST), or another process took the key
+   * during an outage (LOCK_HELD). An outage alone does not abort it.
+   */
+  readonly signal: AbortSignal;
+  /** False while the key may be missing: after `signal` is aborted, and in an outage. */
+  readonly isRegistered: boolean;
+  /** Removes the key. If that fails, the key expires. */
+  release(): Promise<void>;
+  /** Removes the key at the end of an `await using` block. */
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
 /**
  * Passed to an elected leader, which leads until `signal` is aborted. `token` is a fencing token.
  */
@@ -70,10 +87,12 @@ export const lockTtl: OptionRule = strictRule(`an integer from 1 to ${DELAY_MS_M
 const elect: OptionRules<ElectOptions> = { candidate: text, ttlMs: lockTtl, signal };
 const lock: OptionRules<LockOptions> = { ttlMs: lockTtl, ...callRules };
 
-type LockTableName = 'lock' | 'elect' | 'elected' | 'followElected';
+type LockTableName = 'lock' | 'tryLock' | 'register' | 'elect' | 'elected' | 'followElected';
 
 export const lockTables: Readonly<Record<LockTableName, OptionTable>> = {
   lock: table('lock', lock, expires),
+  tryLock: table('tryLock', lock, expires),
+  register: table('register', lock, expires),
   elect: table('elect', elect, "{ candidate: 'worker-1' }"),
   elected: table('elected', callRules, waits),
   followElected: table('followElected', { signal }, '{ signal }'),

@@ -91,11 +91,11 @@ class Waiter {
 describe('the waiters for a lock', () => {
   it('acquire it in turn as soon as it is free, with few attempts', async () => {
     const caller = new SmallCache().caller();
-    const attempts = jest.spyOn(caller, 'set');
+    const attempts = jest.spyOn(caller, 'opsWith');
     const limits = { deadlineMs: time.nowMs() + hourMs, signal: undefined };
     const held: Lock[] = [];
     const take = async (): Promise<void> => {
-      held.push(await acquire(caller, 'k', 2 * hourMs, limits, waitQueues));
+      held.push(await acquire(caller.contender('k', 2 * hourMs), limits, waitQueues));
     };
     const taken = Array.from({ length: 5 }, take);
     await jest.advanceTimersByTimeAsync(600_000);

@@ -41,7 +41,11 @@ class Contender {
     if (this.#isAcquiring || this.holds) return;
     this.#isAcquiring = true;
     const limits = { deadlineMs: globalTime.nowMs() + 2 * ttlMs, signal: undefined };
-    const requested = acquire(this.caller, 'k', ttlMs, limits, new LockWaitQueues(globalTime));
+    const requested = acquire(
+      this.caller.contender('k', ttlMs),
+      limits,
+      new LockWaitQueues(globalTime),
+    );
     const end = (lock?: Lock): void => {
       this.#isAcquiring = false;
       this.#lock = lock;

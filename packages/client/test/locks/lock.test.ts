@@ -21,7 +21,7 @@ beforeEach(async () => {
   cluster = new SmallCache();
   caller = cluster.caller();
   const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
-  lock = await acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
+  lock = await acquire(caller.contender('k', ttlMs), waiting, new LockWaitQueues(time));
 });
 afterEach(() => {
   jest.useRealTimers();
@@ -39,15 +39,26 @@ describe('the holder of a lock', () => {
     expect(jest.getTimerCount()).toBe(0);
   });
 
-  it.each([true, false])('keeps it after lost responses (may read: %s)', async (mayRead) => {
-    const denied = new CasheError('PERMISSION_DENIED', 'no', { outcome: 'notCommitted' });
-    if (!mayRead) caller.touchIf = () => Promise.reject(denied);
+  it('keeps it after lost responses', async () => {
     caller.responsesToDrop = 2;
     await jest.advanceTimersByTimeAsync(2 * ttlMs);
     expect(lock.signal.aborted).toBe(false);
     caller.responsesToDrop = 1;
     await jest.advanceTimersByTimeAsync(ttlMs / 3);
     expect(await lock.release()).toBe(true);
+  });
+
+  it('rewrites it without read permission, and a waiter without it gets it next', async () => {
+    const waiter = cluster.caller();
+    caller.mayRead = false;
+    waiter.mayRead = false;
+    const waiting = { deadlineMs: time.nowMs() + 10 * ttlMs, signal: undefined };
+    const next = acquire(waiter.contender('k', ttlMs), waiting, new LockWaitQueues(time));
+    await jest.advanceTimersByTimeAsync(3 * ttlMs);
+    expect(cluster.at('k')?.revision).toBeGreaterThan(lock.token);
+    expect(await lock.release()).toBe(true);
+    await jest.advanceTimersByTimeAsync(1_000);
+    expect(await (await next).release()).toBe(true);
   });
 
   it('gives it up before it expires if renewals get no response', async () => {
@@ -70,7 +81,7 @@ describe('the holder of a lock', () => {
       return written;
     };
     const waiting = { deadlineMs: time.nowMs() + 2 * ttlMs, signal: undefined };
-    const late = await acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
+    const late = await acquire(caller.contender('k', ttlMs), waiting, new LockWaitQueues(time));
     expect(late.signal.aborted).toBe(true);
     expect(jest.getTimerCount()).toBe(0);
   });
@@ -93,7 +104,7 @@ describe('the holder of a lock', () => {
         return set.apply(caller, call);
       };
       const waiting = { deadlineMs: time.nowMs() + 2 * ttlMs, signal: undefined };
-      const late = await acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
+      const late = await acquire(caller.contender('k', ttlMs), waiting, new LockWaitQueues(time));
       expect(cluster.at('k')).toBeDefined();
       if (successor !== undefined) cluster.put('k', successor);
       expect(await late.release()).toBe(false);
@@ -106,7 +117,7 @@ describe('the holder of a lock', () => {
     await lock.release();
     caller.responsesToDrop = 1;
     const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
-    const late = acquire(caller, 'k', ttlMs, waiting, new LockWaitQueues(time));
+    const late = acquire(caller.contender('k', ttlMs), waiting, new LockWaitQueues(time));
     await expect(late).rejects.toMatchObject({ code: 'DEADLINE_EXCEEDED' });
     await jest.advanceTimersByTimeAsync(0);
     expect(cluster.at('k')).toBeUndefined();
@@ -142,47 +153,63 @@ describe('a caller that times out on a held lock', () => {
    */
   function waitFor(timeoutMs: number, delayMs: () => number) {
     const waiter = cluster.caller();
-    const { set } = waiter;
-    waiter.set = async (key, value, options) => {
-      const neededMs = delayMs();
-      await sleep(time, Math.min(neededMs, options.timeoutMs), undefined);
-      if (neededMs <= options.timeoutMs) return set.call(waiter, key, value, options);
-      throw new CasheError('UNKNOWN_OUTCOME', 'no response', { outcome: 'unknown' });
+    const { opsWith } = waiter;
+    waiter.opsWith = (options) => {
+      const { read, write } = opsWith.call(waiter, options);
+      const endMs = time.nowMs() + options.timeoutMs;
+      const delayed = (run) => async (given) => {
+        const [neededMs, leftMs] = [delayMs(), endMs - time.nowMs()];
+        await sleep(time, Math.min(neededMs, leftMs), undefined);
+        if (neededMs <= leftMs) return run(given);
+        throw new CasheError('UNKNOWN_OUTCOME', 'no response', { outcome: 'unknown' });
+      };
+      return { read: delayed(read), write: delayed(write) };
     };
     const waiting = { deadlineMs: time.nowMs() + timeoutMs, signal: undefined };
-    return acquire(waiter, 'k', ttlMs, waiting, new LockWaitQueues(time)).catch((error) => error);
+    return acquire(waiter.contender('k', ttlMs), waiting, new LockWaitQueues(time)).catch(
+      (error) => error,
+    );
   }
 
-  it.each([5, 90, 600])(
+  it.each([5, 90, 400])(
     'reports that the lock is held when responses take %i ms',
     async (delayMs) => {
       const failure = waitFor(1_000, () => delayMs);
       await jest.advanceTimersByTimeAsync(1_100);
       const message = expect.stringContaining('another owner holds the lock');
-      expect(await failure).toMatchObject({ code: 'DEADLINE_EXCEEDED', message });
+      expect(await failure).toMatchObject({
+        code: 'DEADLINE_EXCEEDED',
+        message,
+        reason: 'LOCK_HELD',
+      });
     },
   );
 
   it('reports an outage that began while it waited', async () => {
-    const delaysMs = [5, 5];
+    const delaysMs = [5, 5, 5];
     const failure = waitFor(5_000, () => delaysMs.pop() ?? Number.POSITIVE_INFINITY);
     await jest.advanceTimersByTimeAsync(5_100);
     expect(String(await failure)).toContain('the lock request got no response');
+    expect((await failure).reason).toBeUndefined();
   });
 });
 
 it('a lock whose request got no response is released after a long outage', async () => {
   const waiter = cluster.caller();
-  const { getEntry } = waiter;
+  const { transact } = waiter;
   const outageEndMs = time.nowMs() + 12_000;
-  waiter.getEntry = async (key, options) => {
+  waiter.transact = async (op, options) => {
     await sleep(time, Math.min(options.timeoutMs ?? 5_000, outageEndMs - time.nowMs()), undefined);
     if (time.nowMs() < outageEndMs) throw new CasheError('DEADLINE_EXCEEDED', 'no response', {});
-    return getEntry.call(waiter, key, options);
+    return transact.call(waiter, op, options);
   };
   waiter.responsesToDrop = 1;
   const waiting = { deadlineMs: time.nowMs() + 1_000, signal: undefined };
-  const failure = acquire(waiter, 'other', 60_000, waiting, new LockWaitQueues(time)).catch(String);
+  const failure = acquire(
+    waiter.contender('other', 60_000),
+    waiting,
+    new LockWaitQueues(time),
+  ).catch(String);
   await jest.advanceTimersByTimeAsync(11_000);
   expect(await failure).toContain('the lock request got no response');
   expect(cluster.at('other')).toBeDefined();

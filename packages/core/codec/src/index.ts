@@ -188,8 +188,10 @@ export {
   decodeEffects,
   EffectKind,
   encodeTags,
+  IMPLIED_LOCK,
   isQuietEffect,
   isShardWide,
+  KEEPS_LOCKS,
   librariesOfEffect,
   tagsOfEffect,
 } from './commands/effects.js';
@@ -524,6 +526,7 @@ export { compareBytes, mergeScanPages } from './ops/scan-merge.js';
 export {
   encodeTransaction,
   encodeTransactionResult,
+  formatOfConditions,
   type KeyCondition,
   opWeight,
   type StepResult,

@@ -13,19 +13,24 @@ export {
   withoutKey,
 } from './error.js';
 export {
-  type Contender,
+  appliedRevision,
+  type Claim,
+  claimOp,
   extendLock,
-  type HolderState,
   LOCK_TTL_MS_DEFAULT,
+  type LockOps,
+  lockClaim,
+  REGISTRATION_BYTES_MAX,
+  registrationClaim,
   tryLock,
   unlock,
-  unlockIfHeld,
   VALIDITY_FRACTION,
 } from './locks/lock-algorithm.js';
 export {
   CANDIDATE_BYTES_MAX,
   candidateOf,
   followHolder,
+  type HolderState,
   holderValue,
   type LockEvent,
   type LockWatch,

@@ -27,6 +27,7 @@ export interface CasheErrorDetails {
   readonly key?: string | undefined;
   readonly cause?: unknown;
   readonly errors?: readonly (CasheError | undefined)[] | undefined;
+  readonly reason?: string | undefined;
   readonly replyCode?: string | undefined;
   readonly replies?: readonly unknown[] | undefined;
 }
@@ -73,6 +74,8 @@ export class CasheError extends Error {
    * `code` is then that of the first failure. `outcome` is `unknown` if it is unknown for any key.
    */
   readonly errors: readonly (CasheError | undefined)[] | undefined;
+  /** A more specific cause than `code`, such as `LOCK_HELD`. */
+  declare readonly reason?: string | undefined;
   /** The Redis error code, such as `WRONGTYPE`, if a command got an error reply. */
   declare readonly replyCode?: string;
   /**
@@ -95,6 +98,7 @@ export class CasheError extends Error {
     this.outcome = details.outcome;
     this.key = details.key;
     this.errors = details.errors;
+    if (details.reason !== undefined) this.reason = details.reason;
     if (details.replyCode !== undefined) this.replyCode = details.replyCode;
     if (details.replies !== undefined) this.replies = details.replies;
   }
@@ -102,7 +106,7 @@ export class CasheError extends Error {
 
 /** An op that a limit has rejected. gRPC and REST report `reason` to their callers. */
 export class OpLimitError extends CasheError {
-  readonly reason: LimitReason;
+  override readonly reason: LimitReason;
 
   constructor(reason: LimitReason, message: string, key?: string) {
     super('RESOURCE_EXHAUSTED', message, { outcome: 'notCommitted', key });

@@ -28,11 +28,12 @@ export {
   getHolder,
   holderResponse,
   type LockCall,
+  registerKey,
   releaseLock,
   renewLock,
 } from './handlers/lock-calls.js';
 export {
-  Claim,
+  claimOf,
   holderIn,
   type LockClaim,
   type RunOp,

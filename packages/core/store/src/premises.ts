@@ -55,6 +55,11 @@ export class RecordingEngineView extends EngineView implements RecordingView {
     return super.size(database);
   }
 
+  override keptLocks(): ReadonlySet<Bytes> {
+    this.sawMore = true;
+    return super.keptLocks();
+  }
+
   override stampOf(keys: readonly Bytes[]): ReadStamp {
     this.sawMore = true;
     return super.stampOf(keys);

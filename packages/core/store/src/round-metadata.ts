@@ -4,6 +4,7 @@ import {
   databaseOfStored,
   EffectKind,
   type EffectList,
+  KEEPS_LOCKS,
   type NewEffect,
   type TagEdit,
   tagsOfEffect,
@@ -33,6 +34,7 @@ export class RoundMetadata {
   readonly #keysByTag: Map<string, Set<Bytes>> = new Map();
   readonly #flushed: Set<number> = new Set();
   readonly #invalidTags: Set<string> = new Set();
+  #areLocksFlushed = false;
   #changeCount = 0;
 
   constructor(engine: Engine, nowMs: number) {
@@ -69,8 +71,10 @@ export class RoundMetadata {
 
   #stored(key: Bytes): Metadata {
     const engine = this.#engine;
-    const record = this.#flushed.has(databaseOfStored(key)) ? NONE : engine.storedBinary(key);
+    const record = engine.storedBinary(key);
     if (record === NONE || engine.isExpired(record, this.#nowMs)) return missing;
+    const isFlushed = this.#flushed.has(databaseOfStored(key));
+    if (isFlushed && (this.#areLocksFlushed || !engine.isKeptLock(record))) return missing;
     const tags = engine.tags.namesOf(record);
     if (tags.some((tag) => this.#invalidTags.has(tag))) return missing;
     const revision = engine.records.counter(record, Counter.revision);
@@ -104,16 +108,24 @@ export class RoundMetadata {
         this.#set(key, missing);
         break;
       case EffectKind.FLUSH:
-        this.#flushed.add(effect.first);
-        for (const written of this.#written.keys()) {
-          if (databaseOfStored(written) === effect.first) this.#written.delete(written);
-        }
+        this.#flush(effect.first, effect.second === KEEPS_LOCKS);
         break;
       case EffectKind.INVALIDATE_TAG:
         this.#invalidate(tagsIn(value)[0]!);
         break;
       default:
         kind satisfies typeof EffectKind.LIBRARIES;
+    }
+  }
+
+  #flush(database: number, keepsLocks: boolean): void {
+    this.#flushed.add(database);
+    this.#areLocksFlushed ||= database === 0 && !keepsLocks;
+    for (const [key, { revision }] of this.#written) {
+      if (databaseOfStored(key) !== database) continue;
+      // A key that has only got a new TTL may still be a stored lock.
+      if (revision > 0 && revision <= this.#engine.revision) this.#written.delete(key);
+      else this.#written.set(key, missing);
     }
   }
 

@@ -2,6 +2,7 @@
 // in-memory cluster, and does not advance its clock while a lock changes hands.
 import { once } from 'node:events';
 import { expect, it, jest } from '@jest/globals';
+import { Contender } from '../../../client/src/locks/contender.js';
 import { TestCluster } from '../src/index.js';
 import { stopRealTime } from './support/real-time.js';
 
@@ -10,7 +11,7 @@ stopRealTime();
 it('a released lock goes to a waiter, also for a cluster-wide load', async () => {
   const cluster = new TestCluster();
   const [holder, waiter] = [cluster.connect(), cluster.connect()];
-  const attempts = jest.spyOn(waiter, 'set');
+  const attempts = jest.spyOn(Contender.prototype, 'take');
   const lock = await holder.lock('l');
   const next = waiter.lock('l', { timeoutMs: 3_600_000 });
   await cluster.advance(600_000);
@@ -73,7 +74,6 @@ it('a client beyond its share of the lock quota gets an error, and others get lo
 
 it.each([
   ['delete', (cashe) => cashe.delete('lock')],
-  ['clear', (cashe) => cashe.clear({ all: true })],
   ['set', (cashe) => cashe.set('lock', 'overwritten')],
   ['delete and lock', (cashe) => cashe.delete('lock').then(() => cashe.lock('lock'))],
 ])('a holder learns of a %s long before its next renewal', async (_, remove) => {
@@ -102,5 +102,72 @@ it('a load that times out says what it waited for, and a freed quota lets it run
     expect.stringContaining('the lock quota is used up'),
     'loaded',
   ]);
+  await cluster.close();
+});
+
+it('tryLock tells a held lock from an outage, as does the reason of a timeout', async () => {
+  const cluster = new TestCluster();
+  const [holder, other] = [cluster.connect(), cluster.connect()];
+  const lock = await holder.tryLock('job');
+  expect(await other.tryLock('job')).toBeUndefined();
+  const timedOut = other.lock('job', { timeoutMs: 100 }).catch((error) => error);
+  await cluster.advance(200);
+  expect(await timedOut).toMatchObject({ code: 'DEADLINE_EXCEEDED', reason: 'LOCK_HELD' });
+  expect(await lock.release()).toBe(true);
+  expect((await other.tryLock('job')).token).toBeGreaterThan(lock.token);
+  await cluster.close();
+});
+
+it('emptying the cache leaves locks and registrations, but not the keys of SET NX', async () => {
+  const cluster = new TestCluster();
+  const [cashe, other] = [cluster.connect(), cluster.connect()];
+  const services = cashe.namespace<{ port: number }>('services');
+  const held = [await cashe.lock('lock'), await services.register('a', { port: 1 })];
+  let kept = 0;
+  const onProgress = (_: number, keptLocks: number): void => {
+    kept = keptLocks;
+  };
+  const ways = [
+    () => other.commands.flushdb(),
+    () => other.commands.flushall(),
+    () => other.clear({ all: true, onProgress }),
+    // These share a listing, and delete the keys of their client's unfinished writes.
+    () => {
+      const clear = () => other.clear({ all: true });
+      const miss = () => other.set('lock', '', { ifAbsent: true });
+      return Promise.all([clear(), miss(), clear(), clear(), clear()]);
+    },
+    () =>
+      Promise.all(
+        [0, 1, 2, 3].map((at) => (at === 1 ? cashe.lock('new') : cashe.clear({ all: true }))),
+      ),
+  ];
+  for (const empty of ways) {
+    await other.set('value', 'v');
+    await other.commands.execute(['SET', 'implied', 'v', 'NX', 'PX', '60000']);
+    await empty();
+    expect(await other.getMany(['value', 'implied'])).toEqual([undefined, undefined]);
+    expect([await other.has('lock'), await services.get('a')]).toEqual([true, { port: 1 }]);
+  }
+  await cluster.advance(30_000);
+  expect([kept, await other.has('new')]).toEqual([2, true]);
+  expect(held.map(({ signal }) => signal.aborted)).toEqual([false, false]);
+  await cluster.close();
+});
+
+it('a registration is renewed unseen, resists a twin, and ends with its client', async () => {
+  const cluster = new TestCluster({ capacity: 20 });
+  const [cashe, twin, reader] = [cluster.connect(), cluster.connect(), cluster.connect()];
+  const watch = reader.watch({ prefix: 'service/' });
+  await watch.ready;
+  await cashe.register('service/a', 'address');
+  const second = twin.register('service/a', 'address').catch((error) => error);
+  for (let at = 0; at < 50; at++) await reader.set(`filler-${at}`, 'v');
+  await cluster.advance(60_000);
+  expect(await second).toMatchObject({ reason: 'LOCK_HELD' });
+  expect(await reader.get('service/a')).toBe('address');
+  await cashe.close();
+  const events = [(await watch.next()).value, (await watch.next()).value];
+  expect(events).toMatchObject([{ kind: 'set', value: 'address' }, { kind: 'delete' }]);
   await cluster.close();
 });

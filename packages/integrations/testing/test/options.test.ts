@@ -34,13 +34,14 @@ const member = { group: 'g', consumer: 'c' };
 
 const named =
   'get getEntry getForLoad has delete touch getAndTouch ttl invalidateTag lock elected ' +
-  'followElected namespace subscribe';
+  'tryLock followElected namespace subscribe';
 
 /** The arguments that precede the options of each method, or null if it takes no options. */
 const argumentsOf = {
   ...Object.fromEntries(named.split(' ').map((name) => [name, ['k']])),
   ...{ addSource: [], clear: [], count: [], scan: [], watch: [], keys: [], entries: [] },
   ...{ set: ['k', 'v'], publish: ['k', 'v'], increment: ['k', 1], setLoaded: ['k', 'v', 't'] },
+  register: ['k', 'v'],
   ...{ setMany: [{ k: 'v' }], getMany: [['k']], deleteMany: [['k']], invalidateTags: [['t']] },
   ...{ cached: ['k', run], getOrSet: ['k', run], getOrSetMany: [['k'], run] },
   ...{ withLock: ['k', run], elect: ['k', run], transaction: [{ then: [{ get: 'k' }] }] },

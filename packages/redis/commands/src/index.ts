@@ -34,6 +34,7 @@ export {
   type RequestBudget,
   type ReserveClaim,
 } from './evaluate/evaluator.js';
+export { leavesLocks } from './evaluate/flush-bits.js';
 export type { LoadObserver } from './evaluate/invalidations.js';
 export { groupAdvice, REGROUPING } from './evaluate/key-scope.js';
 export { firstKeyOf, listedKeys } from './evaluate/listed-keys.js';

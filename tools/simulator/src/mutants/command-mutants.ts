@@ -116,7 +116,7 @@ export const commandMutants: readonly Mutant[] = [
     name: 'flush-unseen-in-round',
     breaks: 'commands see the keys that an earlier command of their round has flushed',
     test: 'counts and lists keys across writes and a flush',
-    find: 'this.#flushed |= 1 << database;',
+    find: 'if (shards === undefined) this.#flushed |= bits;',
     put: '',
   },
 ];

@@ -42,10 +42,18 @@ export interface ReferenceRecord {
   readonly expireAtMs: number;
   readonly tags: readonly string[];
   /**
-   * Set only if the key is a lock: the session that wrote it, or 0 if the key has migrated from
-   * another shard.
+   * Set only if the key is a lock: the session that wrote it, 0 if the key has migrated from
+   * another shard, or IMPLIED_HOLDER.
    */
   readonly lockHolder?: number | undefined;
+}
+
+/** The holder of a key that a Redis command may have meant as a lock. */
+export const IMPLIED_HOLDER = -1;
+
+/** Flushes and clears leave such a key. */
+export function isDeclaredLock(record: ReferenceRecord | undefined): boolean {
+  return record?.lockHolder !== undefined && record.lockHolder !== IMPLIED_HOLDER;
 }
 
 /** The fields of a record that a Redis command's logged write provides. */
@@ -310,8 +318,17 @@ export class ReferenceCache {
     );
   }
 
-  flush(database: number): void {
-    for (const key of this.keysOf(database)) this.#flushed.add(key);
+  /** The locks that stay count as used, unless nothing else is there to flush. */
+  flush(database: number, keepsLocks: boolean): void {
+    const keys = this.keysOf(database);
+    const kept = keys.filter(
+      (key) => keepsLocks && database === 0 && isDeclaredLock(this.liveRecordOf(key)),
+    );
+    if (kept.length === keys.length) return;
+    for (const key of keys) {
+      if (kept.includes(key)) this.use(key);
+      else this.#flushed.add(key);
+    }
   }
 
   /**
@@ -358,7 +375,7 @@ export class ReferenceCache {
   }
 
   /** Applies a Redis command's logged write to a key. Keys and values are binary strings. */
-  put(key: string, content: Content, isLock: boolean = false): void {
+  put(key: string, content: Content, lockHolder?: number): void {
     const old = this.liveRecordOf(key);
     if (old === undefined && this.#records.has(key)) this.#letGo(key);
     const { elements, type = 0, value } = content;
@@ -369,7 +386,7 @@ export class ReferenceCache {
         key.length + (elements === undefined ? value.length : bytesOfElements(type, elements)),
       revision,
       version: (old?.version ?? 0) + (old?.revision === revision ? 0 : 1),
-      lockHolder: isLock ? 0 : undefined,
+      lockHolder,
     };
     this.#replace('set', key, record);
   }
@@ -578,6 +595,7 @@ export class ReferenceCache {
   }
 
   #delete({ clearing, key }: Op): Code {
+    if (clearing && isDeclaredLock(this.recordOf(key))) fail(`a clear has removed the lock ${key}`);
     if (this.recordOf(key) === undefined) return Code.NOT_FOUND;
     if (!this.#isAtomic) this.revision += 1;
     this.#remove(clearing ? 'clear' : 'delete', key);

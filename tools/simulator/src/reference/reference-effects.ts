@@ -7,11 +7,12 @@ import {
   binaryOf,
   type DecodedEffect,
   EffectKind,
+  KEEPS_LOCKS,
   opFor,
   tagsOfEffect,
 } from '@cashe/codec';
 import { fail } from '../run/failure.js';
-import type { ReferenceCache, ReferenceRecord } from './reference-cache.js';
+import { IMPLIED_HOLDER, type ReferenceCache, type ReferenceRecord } from './reference-cache.js';
 import { type Elements, withElement, withoutRanks } from './reference-elements.js';
 
 interface PlainEffect {
@@ -58,7 +59,7 @@ function apply(cache: ReferenceCache, effect: PlainEffect, later: PlainEffect[])
   };
   switch (kind) {
     case EffectKind.PUT:
-      cache.put(key, { value, tags: [], ...ttl }, effect.second === 1);
+      cache.put(key, { value, tags: [], ...ttl }, [undefined, 0, IMPLIED_HOLDER][effect.second]);
       break;
     case EffectKind.UPDATE:
       cache.put(key, { ...existing(), value });
@@ -92,7 +93,7 @@ function apply(cache: ReferenceCache, effect: PlainEffect, later: PlainEffect[])
       break;
     }
     case EffectKind.FLUSH:
-      cache.flush(first);
+      cache.flush(first, effect.second === KEEPS_LOCKS);
       break;
     case EffectKind.TAG:
       cache.put(key, { ...existing(), tags: effect.tags });

@@ -36,7 +36,12 @@ import {
 import { type BatchResponse, decodeElements, decodeEntry, decodeRound } from '@cashe/store';
 import { SimulationFailure } from '../run/failure.js';
 import { ReferenceAccess } from './reference-access.js';
-import { type Effect, ReferenceCache, type ReferenceRecord } from './reference-cache.js';
+import {
+  type Effect,
+  IMPLIED_HOLDER,
+  ReferenceCache,
+  type ReferenceRecord,
+} from './reference-cache.js';
 import { applyEffects } from './reference-effects.js';
 import { bytesOfElements, type Elements, withElement, withoutRanks } from './reference-elements.js';
 import { ReferenceParts } from './reference-parts.js';
@@ -521,7 +526,7 @@ export class ReferenceStore {
         tags,
         ttlMs,
         expireAtMs: ttlMs === 0 ? 0 : cache.nowMs + leftMs,
-        lockHolder: key.lock ? 0 : undefined,
+        lockHolder: key.lock ? (key.isImplied ? IMPLIED_HOLDER : 0) : undefined,
       };
       cache.take(keyOf(key), record);
     }

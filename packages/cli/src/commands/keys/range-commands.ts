@@ -47,8 +47,9 @@ export function rangeActions(open: OpenKv, io: Io) {
         const message = 'clear takes a prefix, or --all to remove every key';
         throw new CommandError(exitCodes.usage, message);
       }
-      let reported = 0;
-      const onProgress = (removed: number): void => {
+      let [reported, kept] = [0, 0];
+      const onProgress = (removed: number, keptLocks: number): void => {
+        kept = keptLocks;
         if (!io.stderrIsTerminal || removed < reported + keysPerLine) return;
         reported = removed;
         io.printError(`${quantity(removed, 'key')} removed so far`);
@@ -56,6 +57,8 @@ export function rangeActions(open: OpenKv, io: Io) {
       return withKv(open, options, async (kv) => {
         const given = { prefix, all, onProgress, timeoutMs };
         await io.write(`${await kv.callEach((cashe) => cashe.clear(given))}\n`);
+        if (kept > 0)
+          io.printError(`${quantity(kept, 'lock')} kept; \`cashe delete KEY\` ends one`);
         return exitCodes.ok;
       });
     },

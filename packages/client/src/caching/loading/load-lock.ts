@@ -1,16 +1,12 @@
 /** The lock of `getOrSet` with `lock: 'cluster'`, as one process uses it for one load. */
 import { hashTag } from '@cashe/codec/api';
-import { type LockWaiter, RetryDelays, type Time } from '@cashe/engine/api';
+import { type LockWaiter, lockClaim, RetryDelays, type Time } from '@cashe/engine/api';
 import { randomId } from '@cashe/engine/unpatched';
-import {
-  isLockQuotaError,
-  type LockClient,
-  tryToAcquire,
-  type WaitLimits,
-} from '../../locks/lock.js';
+import { Contender } from '../../locks/contender.js';
+import { isLockQuotaError, tryToAcquire, type WaitLimits } from '../../locks/lock.js';
 import type { Lock } from '../../locks/options.js';
 import type { LoadCall } from './load-call.js';
-import type { LoadPorts } from './ports.js';
+import type { LoadClient, LoadPorts } from './ports.js';
 import type { Found, Read } from './source.js';
 
 /**
@@ -34,13 +30,14 @@ const MARKS = ['no-value', 'rejected'] as const;
 const LOCK_HELD = 'another process holds the lock and is still loading the value';
 
 export class LoadLock {
-  readonly #client: LockClient;
+  readonly #client: LoadClient;
   readonly #time: Time;
   readonly #signal: AbortSignal | undefined;
   readonly #call: LoadCall<unknown>;
   /** In the same slot as the loaded key, so that a tag's invalidation removes both atomically. */
   readonly #lockKey: string;
-  readonly #claim: Parameters<typeof tryToAcquire>[2];
+  readonly #owner: string = randomId();
+  readonly #contender: Contender;
   readonly #beganMs: number;
   readonly #timeoutMs: number;
   readonly #waiter: LockWaiter;
@@ -69,7 +66,8 @@ export class LoadLock {
     this.#timeoutMs = deadlineMs - this.#beganMs;
     const shortMs = Math.min(Math.max(Math.round(this.#timeoutMs / 3), TTL_MS_MIN), TTL_MS_MAX);
     const ttlMs = lockTtlMs ?? shortMs;
-    this.#claim = { owner: randomId(), ttlMs, time, tags: call.tagsOf(key) };
+    const claim = lockClaim(this.#lockKey, ttlMs, this.#owner, call.tagsOf(key));
+    this.#contender = new Contender(locks, claim, time);
     this.#waiter = waitQueues.createWaiter(this.#lockKey, signal);
     this.#delays = new RetryDelays(time, signal);
     this.#generations = new Set([found.generation]);
@@ -95,7 +93,7 @@ export class LoadLock {
   async mayLoad(deadlineMs: number): Promise<boolean> {
     const limits = { deadlineMs, signal: undefined, wasHeld: this.#hasWaited };
     try {
-      this.#lock = await tryToAcquire(this.#client, this.#lockKey, this.#claim, limits);
+      this.#lock = await tryToAcquire(this.#contender, limits);
     } catch (error) {
       if (isLockQuotaError(error)) this.#blockedBy = error.message;
       throw error;
@@ -136,8 +134,8 @@ export class LoadLock {
    * holder would then run the same query.
    */
   async isLost(found: Found, deadlineMs: number): Promise<boolean> {
-    const { owner, tags } = this.#claim;
-    if (!this.#lock || !tags?.length || this.#generations.has(found?.generation)) return false;
+    const [owner, { tags }] = [this.#owner, this.#contender.claim];
+    if (!this.#lock || tags.length === 0 || this.#generations.has(found?.generation)) return false;
     if ((await this.#read(this.#lockKey, deadlineMs, owner)) === owner) return false;
     // This is awaited, because a late release could remove the lock of the next attempt.
     await this.release();

@@ -2,9 +2,9 @@
 
 import { type LockWaitQueues, sleep, type Time } from '@cashe/engine/api';
 import type { WriteScope } from '../../calls/own-writes.js';
-import type { LockClient } from '../../locks/lock.js';
 import type { Scopes } from '../near/scopes.js';
 import { OwnTags } from './own-tags.js';
+import type { LoadClient } from './ports.js';
 import { RefreshBackoff } from './refresh-backoff.js';
 import { StorePacer } from './store-pacer.js';
 
@@ -28,7 +28,7 @@ export class Loads<
   Waiter extends { wake(): void },
 > {
   readonly time: Time;
-  readonly locks: LockClient;
+  readonly locks: LoadClient;
   readonly waitQueues: LockWaitQueues;
   readonly scopes: Scopes;
   readonly backoff: RefreshBackoff = new RefreshBackoff();
@@ -40,7 +40,7 @@ export class Loads<
   #ticks = 0;
   #isQuiet = false;
 
-  constructor(locks: LockClient, waitQueues: LockWaitQueues, scopes: Scopes) {
+  constructor(locks: LoadClient, waitQueues: LockWaitQueues, scopes: Scopes) {
     this.time = waitQueues.time;
     this.pacer = new StorePacer(this.time);
     this.locks = locks;

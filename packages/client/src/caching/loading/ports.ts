@@ -2,7 +2,9 @@
 
 import type { LockWaitQueues, Time } from '@cashe/engine/api';
 import type { Calls } from '../../calls/calls.js';
-import type { LockClient } from '../../locks/lock.js';
+import type { ReadOptions } from '../../calls/options.js';
+import type { DeleteOptions, Entry, SetOptions, SetResult } from '../../keys/options.js';
+import type { LockClient } from '../../locks/contender.js';
 import type { NearStore } from '../near/near-store.js';
 import type { Scopes } from '../near/scopes.js';
 import type { CacheOps } from '../ops/cache-ops.js';
@@ -18,7 +20,7 @@ export interface LoadPorts {
   /** See `Loads`. */
   readonly loads: {
     readonly time: Time;
-    readonly locks: LockClient;
+    readonly locks: LoadClient;
     readonly waitQueues: LockWaitQueues;
     readonly ownTags: { hasAnySince(tick: number): boolean };
     readonly pacer: StorePacer;
@@ -29,4 +31,14 @@ export interface LoadPorts {
   nearStoreFor(prefix: string): NearStore<Uint8Array>;
   warnOfRefresh(message: string): void;
   warnOfUncached(message: string): void;
+}
+
+/** What a load needs for its cluster lock, and for the marks that it leaves for waiters. */
+export interface LoadClient extends LockClient {
+  set(key: string, value: string, options: SetOptions): Promise<SetResult>;
+  getEntry(
+    key: string,
+    options: ReadOptions & { readonly as: 'string' },
+  ): Promise<Entry<string> | undefined>;
+  delete(key: string, options: DeleteOptions): Promise<boolean>;
 }

@@ -37,7 +37,7 @@ export class CasheGrpcError extends CasheError {
   /**
    * The most specific cause, such as `LOCK_HELD` or `WRONGTYPE`, if a node has reported a cause.
    */
-  readonly reason: GrpcErrorReason | undefined;
+  override readonly reason: GrpcErrorReason | undefined;
 
   constructor(code: CasheErrorCode, message: string, details: CasheErrorDetails, reason?: string) {
     super(code, message, details);

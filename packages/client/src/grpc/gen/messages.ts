@@ -953,7 +953,7 @@ export interface ClearResponse {
   removed: number;
   /** Pass this in the next request; absent when the clear is complete. */
   next?: ResponseBytes | undefined;
-  /** Number of locks, elections and registrations with the prefix, which a clear does not remove. */
+  /** Number of locks, elections and registrations with the prefix, which a clear leaves. */
   keptLocks: number;
 }
 

@@ -15,7 +15,13 @@ import { SmallCache, type SmallCaller } from '../../support/small-cache.js';
 function getOrSetOf(cache, time) {
   const calls = new Calls(undefined, { time, timeoutMs: 5_000 });
   const waitQueues = new LockWaitQueues(time);
-  const parts = { calls, locks: cache, ownWrites: new OwnWrites(() => undefined), waitQueues };
+  const parts = {
+    calls,
+    keys: cache,
+    locks: cache,
+    ownWrites: new OwnWrites(() => undefined),
+    waitQueues,
+  };
   const caching = createCaching({ ...parts, client: {}, unsent: {} });
   caching.ops = {
     read: async () => {

@@ -25,7 +25,8 @@ import { DATABASE_COUNT, isStoredKey } from './stored-key.js';
 export const EffectKind = {
   /**
    * Sets `key` to the string `value` with a TTL of `first` ms, and removes its tags. If `second` is
-   * 1 and there is a TTL, the key becomes a lock, or nothing happens if there are too many.
+   * 1 or IMPLIED_LOCK and there is a TTL, the key becomes a lock, or nothing happens if there are
+   * too many.
    */
   PUT: 1,
   /** Replaces the existing `key`'s value with the string `value`, keeping its TTL and tags. */
@@ -50,7 +51,7 @@ export const EffectKind = {
   DELETE_ELEMENTS: 8,
   /** Copies the existing `key`, with its expiry and tags, to the key named by `argument`. */
   COPY: 9,
-  /** Deletes all keys of the database whose number is `first`. */
+  /** Deletes all keys of the database whose number is `first`. `second` is 0 or KEEPS_LOCKS. */
   FLUSH: 10,
   /** Replaces the tags of the existing `key` with those in `value`; see `encodeTags`. */
   TAG: 11,
@@ -60,6 +61,14 @@ export const EffectKind = {
   INVALIDATE_TAG: 13,
 } as const;
 export type EffectKind = (typeof EffectKind)[keyof typeof EffectKind];
+
+/**
+ * In a PUT of `FeatureFormat.keptLocks`: the key only may be a lock, as after SET NX. It is never
+ * evicted, but a flush or a clear removes it, as in Redis.
+ */
+export const IMPLIED_LOCK = 2;
+/** In a FLUSH of `FeatureFormat.keptLocks`: the keys of `KeyView.keptLocks` stay. */
+export const KEEPS_LOCKS = 1;
 
 /**
  * A quiet write is bookkeeping, such as the time of a consumer's last read or a renewal by the SDK.

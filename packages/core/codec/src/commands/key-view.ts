@@ -111,6 +111,10 @@ export interface KeyView {
   scan(database: number, cursor: number, count: number, prefix?: Bytes): KeyPage;
   /** The cursor at which a scan reaches the key. It is the same in every shard. */
   cursorOf?(key: Bytes): number;
+  /** The live locks that a flush leaves, which are all in database 0. Absent if there are none. */
+  keptLocks?(): ReadonlySet<Bytes>;
+  /** An upper bound on the size of `keptLocks`, for the cost of a flush. */
+  readonly lockCount?: number;
   /** The database's number of keys, in O(1) time. It may include expired keys not yet removed. */
   size(database: number): number;
   /**

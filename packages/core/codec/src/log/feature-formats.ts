@@ -41,4 +41,8 @@ export const FeatureFormat = {
   scriptRecordMarks: 26,
   /** A shard records whether clients may hold leases. Each node's invalidations wait for those. */
   clientLeases: 26,
+  /** A flush leaves the locks that clients have declared. Those that commands imply are marked. */
+  keptLocks: 26,
+  /** A transaction can depend on a key's tag, which is how a registration knows its owner. */
+  tagConditions: 26,
 } as const;

@@ -6,6 +6,7 @@
 import { changeableSettings, formatOfSettings, settingNames } from '../cluster/settings.js';
 import type { ControlOp } from '../types.js';
 import { BASE_FORMAT, FeatureFormat } from './feature-formats.js';
+import { decodeMovedKeys } from './moved-keys.js';
 
 /** The format that added the placement of shard replicas on a subset of nodes. */
 const PLACES_FORMAT = 10;
@@ -31,7 +32,12 @@ export function formatOfGroups(groupCount: number): number {
  */
 export function formatVersionOf(control: ControlOp | undefined): number {
   if (control?.kind === 'markLeases') return FeatureFormat.clientLeases;
+  if (control?.kind === 'moveKeys' && hasImpliedLock(control.keys)) return FeatureFormat.keptLocks;
   if (control?.kind !== 'changeSettings') return BASE_FORMAT;
   const { changes } = control;
   return formatOfSettings(changeableSettings.filter((name) => changes[name] !== undefined));
+}
+
+function hasImpliedLock(chunk: Uint8Array): boolean {
+  return decodeMovedKeys(chunk).keys.some(({ isImplied }) => isImplied);
 }

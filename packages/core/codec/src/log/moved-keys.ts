@@ -23,6 +23,8 @@ export interface MovedKey extends KeySpan {
   readonly expireAtMs: number;
   readonly tags: readonly string[];
   readonly lock: boolean;
+  /** With `lock`; see IMPLIED_LOCK. */
+  readonly isImplied?: boolean;
   /** An index of `valueTypes`. For a collection, the value holds its encoded elements. */
   readonly type: number;
   /** If true, the target group edits its copy of the collection instead of replacing it. */
@@ -93,6 +95,7 @@ export class MovedKeysWriter {
     writer.uint(9, key.type);
     writer.bool(10, key.isEdit);
     writer.packed(11, key.deleted);
+    writer.bool(12, key.isImplied === true);
     writer.end();
     this.count++;
   }
@@ -165,6 +168,7 @@ function readKey(reader: WireReader): MovedKey {
   let expireAtMs = 0;
   const tags: string[] = [];
   let lock = false;
+  let isImplied = false;
   let type = 0;
   let isEdit = false;
   let deleted = noRanks;
@@ -185,6 +189,7 @@ function readKey(reader: WireReader): MovedKey {
     else if (tag === 0x48) type = reader.uint();
     else if (tag === 0x50) isEdit = reader.bool();
     else if (tag === 0x5a) deleted = readRanks(reader);
+    else if (tag === 0x60) isImplied = reader.bool();
     else throw unknownField('MovedKey', tag);
   }
   reader.leave(outer);
@@ -206,6 +211,7 @@ function readKey(reader: WireReader): MovedKey {
     expireAtMs,
     tags,
     lock,
+    isImplied,
     type,
     isEdit,
     deleted,

@@ -25,7 +25,7 @@ import {
   opKinds,
   opRule,
 } from './ops.js';
-import { type Transaction, transactionError } from './transaction.js';
+import { formatOfConditions, type Transaction, transactionError } from './transaction.js';
 import { readTransaction } from './transaction-reader.js';
 
 /** The protobuf tag byte that precedes each name in a key's list of invalidation tags. */
@@ -149,8 +149,11 @@ export class OpParser implements Cursor {
     this.#isInside = true;
     const read = readTransaction(this, valueStart, valueEnd);
     this.#isInside = false;
-    const error = typeof read === 'string' ? read : transactionError(read);
-    return error === undefined || this.#fail(error);
+    if (typeof read === 'string') return this.#fail(read);
+    const error = transactionError(read);
+    if (error !== undefined) return this.#fail(error);
+    this.format = Math.max(this.format, formatOfConditions(read));
+    return true;
   }
 
   #readField(op: DecodedOp, tag: number, end: number): boolean {

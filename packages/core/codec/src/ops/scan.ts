@@ -61,6 +61,8 @@ export interface ScanPage {
   readonly keyEpoch?: number;
   /** In the page of a clear: the group's `KeyGroups.layout`. */
   readonly keyLayout?: string;
+  /** In the page of a clear: the locks in its range, which are not among `keys`. */
+  readonly keptLocks?: readonly string[];
 }
 
 /** Like a scan page, but with only the number of keys. */

@@ -61,6 +61,7 @@ function readCondition(reader: WireReader): KeyCondition {
   let revision: number | undefined;
   let version: number | undefined;
   let value: Uint8Array | undefined;
+  let keyTag: string | undefined;
   let seen = 0;
   const outer = reader.enter();
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
@@ -70,8 +71,9 @@ function readCondition(reader: WireReader): KeyCondition {
     else if (tag === 0x18) revision = reader.uint();
     else if (tag === 0x20) version = reader.uint();
     else if (tag === 0x2a) value = reader.view();
+    else if (tag === 0x32) keyTag = reader.string();
     else throw new CodecError(`field ${tag >>> 3} of a condition is unknown`);
   }
   reader.leave(outer);
-  return { key, exists, revision, version, value };
+  return { key, exists, revision, version, value, tag: keyTag };
 }

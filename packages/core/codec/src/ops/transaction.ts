@@ -11,6 +11,7 @@ import {
   TRANSACTION_OPS_MAX,
   TRANSACTION_VALUE_BYTES_MAX,
 } from '../limits.js';
+import { BASE_FORMAT, FeatureFormat } from '../log/feature-formats.js';
 import { quoted } from '../text/quoted.js';
 import { ownedBytes } from '../wire/memory.js';
 import { WireReader } from '../wire/wire-reader.js';
@@ -30,6 +31,8 @@ export interface KeyCondition {
   /** The key's version; 0 matches a missing key. */
   readonly version?: number | undefined;
   readonly value?: Uint8Array | undefined;
+  /** One of the key's tags. */
+  readonly tag?: string | undefined;
 }
 
 /** Runs `ops` if all conditions hold, and `elseOps` otherwise. */
@@ -99,16 +102,22 @@ export function transactionError(transaction: Transaction): string | undefined {
 of a transaction the same {tag}, as in ${example}`;
 }
 
+/** Returns the log format that the conditions need; see `formatOf`. */
+export function formatOfConditions({ conditions }: Transaction): number {
+  const hasTag = conditions.some(({ tag }) => tag !== undefined);
+  return hasTag ? FeatureFormat.tagConditions : BASE_FORMAT;
+}
+
 export function tooMany(what: 'conditions' | 'ops'): string {
   const max = what === 'ops' ? TRANSACTION_OPS_MAX : TRANSACTION_CONDITIONS_MAX;
   return `a transaction may have at most ${max} ${what}${what === 'ops' ? ' in each list' : ''}`;
 }
 
 function errorOf(condition: KeyCondition): string | undefined {
-  const { key, exists, revision, value, version } = condition;
+  const { key, exists, revision, tag, value, version } = condition;
   const rejection = validateKey(key);
   if (rejection !== undefined) return `a condition: ${rejection.message}`;
-  if ([exists, revision, value, version].every((specified) => specified === undefined)) {
+  if ([exists, revision, tag, value, version].every((specified) => specified === undefined)) {
     return `the condition of ${quoted(key)} must set exists, revision, version or value`;
   }
   const isNumber = [revision ?? 0, version ?? 0].every((at) => Number.isSafeInteger(at) && at >= 0);

@@ -103,6 +103,9 @@ class ClearCall extends FanOutCall implements Caller {
     // that cursor are deleted now, so covering that range again is harmless.
     const [start] = pages.flatMap(({ cursor }) => cursor ?? []).sort(compareBytes);
     this.#next = start && encodeClearRange({ ...began, start, limit: this.#range.limit });
+    // The next page lists the locks from its start on again.
+    const isCovered = (key: string): boolean => !start || compareBytes(Buffer.from(key), start) < 0;
+    this.#keptLocks = pages.flatMap(({ keptLocks = [] }) => keptLocks).filter(isCovered).length;
     const had = slots.length === 0 ? routes.initialOwners : unpackSlots(slots);
     this.#awaited += 1;
     const wasRegrouped = pages.some(({ keyEpoch }) => keyEpoch !== undefined);

@@ -7,10 +7,12 @@
  *   clear, because the listing may lack those.
  * - While an earlier script or flush is unfinished, a clear's keys are unknown, so it waits for a
  *   later listing.
+ * - Those deletes are unconditional, so clears run one by one if such a key may be a lock.
  */
 import {
   decodeScanPage,
   encodeClearRange,
+  type Op,
   ofClear,
   opFor,
   provided,
@@ -20,7 +22,7 @@ import {
 } from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';
 import { mayUsePrefix } from '../calls/footprint.js';
-import type { Caller, CallTrace, OpCall } from '../calls/op-call.js';
+import type { Caller, CallTrace, OpCall, SubmittedOp } from '../calls/op-call.js';
 import type { CasheError } from '../error.js';
 import type { Wait } from '../ordering/wait-list.js';
 import { failClear, listingLimit, settleClear } from './clear-pages.js';
@@ -47,6 +49,12 @@ export function shareListings(ledger: CallLedger, groups: Groups): void {
     listing?.add(wait, writes);
   }
   for (const listing of listings) listing.send();
+}
+
+/** A key that is only touched or deleted keeps its revision or goes, so the listing covers it. */
+function mayWriteValue(op: SubmittedOp): boolean {
+  const leavesValues = ({ kind }: Op): boolean => kind === 'delete' || kind === 'touch';
+  return !(op.nested?.ops ?? [op]).every(leavesValues);
 }
 
 interface Member {
@@ -92,9 +100,9 @@ class SharedListing implements Caller {
       const write = writes[this.#examinedWrites]!;
       if (write.position >= wait.call.position) break;
       if (write.scope === 'shards') return;
-      if (write.isForAll || write.op.kind === 'delete' || !mayUsePrefix(write, this.#prefix))
+      if (write.isForAll || !mayWriteValue(write.op) || !mayUsePrefix(write, this.#prefix))
         continue;
-      if (write.keys.length === 0) return;
+      if (write.keys.length === 0 || write.op.lock) return;
       for (const key of write.keys) {
         if (key.startsWith(this.#prefix) && validateKey(key) === undefined) written.push(key);
       }
@@ -135,6 +143,9 @@ class SharedListing implements Caller {
   }
 
   #replaceMembers(): void {
+    const locks = new Set([...this.#pages.values()].flatMap(({ keptLocks = [] }) => keptLocks));
+    if (this.#members.some(({ written }) => written.some((key) => locks.has(key)))) return;
+    const keptLocks = locks.size;
     const listed = [...this.#pages.values()].flatMap(({ keys }) => keys);
     const revisions = new Map(listed.map(({ key, revision }) => [textOf(key), revision]));
     const removals: Removal[] = [];
@@ -149,7 +160,7 @@ class SharedListing implements Caller {
         else
           settleClear(this.#ledger, this.#groups, place, {
             removed,
-            keptLocks: 0,
+            keptLocks,
             next: undefined,
           });
       }

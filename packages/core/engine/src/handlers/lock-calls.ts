@@ -1,21 +1,27 @@
 /** The unary calls of the Locks service. */
 
+import { returningPrevious } from '@cashe/codec';
 import {
+  type Claim,
   extendLock,
   tryLock,
   unlock,
-  unlockIfHeld,
   VALIDITY_FRACTION,
 } from '../locks/lock-algorithm.js';
 import { candidateOf } from '../locks/lock-holder.js';
 import { invalidArgument, rejectedCall } from './failure.js';
-import { Claim, type LockClaim, type RunOp, readHolder } from './lock-claim.js';
+import { claimOf, type LockClaim, lockOpsOf, type RunOp, readHolder } from './lock-claim.js';
 
 export interface LockCall {
   readonly principal: string;
   readonly run: RunOp;
   /** The time since the call began. */
   elapsedMs(): number;
+}
+
+interface AcquireCall extends LockCall {
+  /** Whether the principal is known to have read permission on the key. */
+  mayRead(key: string): boolean;
 }
 
 /** Repeats `attempt` until it returns a grant. Returns undefined if the wait ends first. */
@@ -39,20 +45,40 @@ interface HolderResponse {
   readonly holder: { readonly name: string } | undefined;
 }
 
-/**
- * With `writesFirst`, a free lock costs one write and no read. But the caller then gets it even
- * without the read permission that its renewal and release need.
- */
-export async function acquireLock(
+export function acquireLock(
   request: ClaimRequest,
-  call: LockCall,
+  call: AcquireCall,
   contend: Contend,
-  writesFirst = false,
 ): Promise<Grant> {
-  const claim = new Claim(request.claim, call.principal, call.run);
+  return takeClaim(request, call, contend, 'Acquire');
+}
+
+export function registerKey(
+  request: ClaimRequest,
+  call: AcquireCall,
+  contend: Contend,
+): Promise<Grant> {
+  return takeClaim(request, call, contend, 'Register');
+}
+
+async function takeClaim(
+  { claim: given }: ClaimRequest,
+  call: AcquireCall,
+  contend: Contend,
+  method: 'Acquire' | 'Register',
+): Promise<Grant> {
+  const claim = claimOf(given, call.principal);
+  if ((given?.value === undefined) === (method === 'Register')) {
+    throw invalidArgument('Register needs a claim with a value, and Acquire one without');
+  }
+  // Renew and Release need read permission. Asking for the previous value makes the leader check
+  // that before it grants the lock, but only a few such writes fit in a batch.
+  const ops = lockOpsOf((op) =>
+    call.run(op.lock && !call.mayRead(op.key) ? returningPrevious(op) : op),
+  );
   const grant = await contend(claim.key, (wasHeld) =>
     freshGrant(claim, call, call.elapsedMs(), (isFirst) =>
-      tryLock(claim, writesFirst && isFirst && !wasHeld),
+      tryLock(ops, claim, wasHeld || !isFirst),
     ),
   );
   if (grant !== undefined) return grant;
@@ -63,9 +89,10 @@ export async function renewLock(
   { claim: given, token }: HeldRequest,
   call: LockCall,
 ): Promise<Pick<Grant, 'validMs'>> {
-  const claim = new Claim(given, call.principal, call.run);
-  if (token === 0) throw invalidArgument('token is missing: pass the one from Acquire');
-  const renew = async (): Promise<number | undefined> => (await extendLock(claim, token))?.revision;
+  const claim = claimOf(given, call.principal);
+  if (token === 0) throw invalidArgument('token is missing: pass the one from Acquire or Register');
+  const renew = async (): Promise<number | undefined> =>
+    (await extendLock(lockOpsOf(call.run), claim, token)) ? token : undefined;
   const grant = await freshGrant(claim, call, 0, renew);
   if (grant !== undefined) return { validMs: grant.validMs };
   const message = 'the lock has expired or was removed, or the claim or token is not the same';
@@ -73,8 +100,8 @@ export async function renewLock(
 }
 
 export async function releaseLock(request: HeldRequest, call: LockCall): Promise<object> {
-  const claim = new Claim(request.claim, call.principal, call.run);
-  await (request.token ? unlock(claim, request.token) : unlockIfHeld(claim));
+  const claim = claimOf(request.claim, call.principal);
+  await unlock(lockOpsOf(call.run), claim, request.token || undefined);
   return {};
 }
 

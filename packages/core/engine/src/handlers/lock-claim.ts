@@ -1,19 +1,29 @@
 /**
- * A contender of the `Locks` service, and the ops that the lock algorithm runs for it.
+ * The claims of the `Locks` service, and how their ops run.
  *
- * Copies of a retried call can run on several nodes in any order, so no copy may undo what another
- * has granted. A renewal therefore only touches the key, which keeps its revision as the token. The
- * TTL is part of the contender's identity, so a late copy cannot shorten it. And a node never frees
- * a lock because its caller has left: that caller may have acquired the lock through another node.
+ * The TTL is part of a claim's identity, so a late copy of a retried call cannot shorten it. And a
+ * node never frees a lock because its caller has left: that caller may have acquired the lock
+ * through another node.
  */
 import { hash } from 'node:crypto';
 import { type Op, Outcome, opFor, validateKey } from '@cashe/codec';
-import { transactionOp } from '../calls/transaction-op.js';
-import { type Contender, type HolderState, LOCK_TTL_MS_DEFAULT } from '../locks/lock-algorithm.js';
-import { CANDIDATE_BYTES_MAX, HOLDER_ID_CHARACTERS, holderValue } from '../locks/lock-holder.js';
+import {
+  appliedRevision,
+  type Claim,
+  LOCK_TTL_MS_DEFAULT,
+  type LockOps,
+  lockClaim,
+  REGISTRATION_BYTES_MAX,
+  registrationClaim,
+} from '../locks/lock-algorithm.js';
+import {
+  CANDIDATE_BYTES_MAX,
+  HOLDER_ID_CHARACTERS,
+  type HolderState,
+  holderValue,
+} from '../locks/lock-holder.js';
 import { CallError, hostFailure, invalidArgument } from './failure.js';
-import { opOf, readOf, type SettledOp, writtenOf } from './ops.js';
-import { transactionResultOf } from './transactions.js';
+import { readOf, type SettledOp, writtenOf } from './ops.js';
 
 export type RunOp = (op: Op) => Promise<SettledOp>;
 
@@ -22,69 +32,47 @@ export interface LockClaim {
   readonly owner: string;
   readonly name: string;
   readonly ttlMs: number;
+  readonly value?: Uint8Array | undefined;
 }
 
 const OWNER_BYTES_MAX = 256;
 const TTL_MS_MAX = 2 ** 31 - 1;
 
-export class Claim implements Contender {
-  readonly key: string;
-  readonly ttlMs: number;
-  readonly holder: string;
-  readonly isShared: boolean = true;
-  readonly #run: RunOp;
-
-  /** Throws if the claim is invalid. */
-  constructor(claim: LockClaim | undefined, principal: string, run: RunOp) {
-    if (claim === undefined) throw invalidArgument('claim is missing');
-    const { key, owner, name, ttlMs } = claim;
-    requireLockKey(key);
-    if (owner === '' || Buffer.byteLength(owner) > OWNER_BYTES_MAX) {
-      throw invalidArgument(`owner must be a unique id of 1 to ${OWNER_BYTES_MAX} bytes`);
-    }
-    if (Buffer.byteLength(name) > CANDIDATE_BYTES_MAX) {
-      throw invalidArgument(`name may have at most ${CANDIDATE_BYTES_MAX} bytes`);
-    }
-    if (ttlMs > TTL_MS_MAX) throw invalidArgument(`ttl_ms is ${ttlMs}; up to 2^31 - 1 is allowed`);
-    this.key = key;
-    this.ttlMs = ttlMs || LOCK_TTL_MS_DEFAULT;
-    // Nodes and clients of every release must derive the same id, or a held lock would be lost.
-    const id = hash('sha256', JSON.stringify([principal, owner, this.ttlMs]));
-    this.holder = holderValue(id.slice(0, HOLDER_ID_CHARACTERS), name);
-    this.#run = run;
+/** Throws if the claim is invalid. */
+export function claimOf(given: LockClaim | undefined, principal: string): Claim {
+  if (given === undefined) throw invalidArgument('claim is missing');
+  const { key, owner, name, value } = given;
+  requireLockKey(key);
+  if (owner === '' || Buffer.byteLength(owner) > OWNER_BYTES_MAX) {
+    throw invalidArgument(`owner must be a unique id of 1 to ${OWNER_BYTES_MAX} bytes`);
   }
-
-  read(): Promise<HolderState> {
-    return readHolder(this.key, this.#run);
+  if (Buffer.byteLength(name) > CANDIDATE_BYTES_MAX) {
+    throw invalidArgument(`name may have at most ${CANDIDATE_BYTES_MAX} bytes`);
   }
-
-  async create(): Promise<number | undefined> {
-    const { key, ttlMs } = this;
-    const value = Buffer.from(this.holder);
-    const op = opOf({ kind: 'set', key, value, ttlMs, ifAbsent: true, lock: true });
-    const written = writtenOf(await this.#run(op));
-    return written.isApplied ? written.revision : undefined;
+  const ttlMs = given.ttlMs || LOCK_TTL_MS_DEFAULT;
+  if (ttlMs > TTL_MS_MAX) throw invalidArgument(`ttl_ms is ${ttlMs}; up to 2^31 - 1 is allowed`);
+  // Nodes and clients of every release must derive the same id, or a held lock would be lost.
+  const idOf = (...more: string[]): string =>
+    hash('sha256', JSON.stringify([principal, owner, ttlMs, ...more])).slice(
+      0,
+      HOLDER_ID_CHARACTERS,
+    );
+  if (value === undefined) return lockClaim(key, ttlMs, holderValue(idOf(), name));
+  if (name !== '') throw invalidArgument('name and value cannot be combined');
+  if (value.length > REGISTRATION_BYTES_MAX) {
+    throw invalidArgument(`value may have at most ${REGISTRATION_BYTES_MAX} bytes`);
   }
+  return registrationClaim(key, ttlMs, idOf(hash('sha256', value)), Buffer.from(value));
+}
 
-  async extend(revision: number): Promise<number | undefined> {
-    const op = opOf({ kind: 'touch', key: this.key, ttlMs: this.ttlMs });
-    return (await this.#runIfHeld(op, revision)) ? revision : undefined;
-  }
-
-  remove(revision: number): Promise<boolean> {
-    return this.#runIfHeld(opFor.delete(this.key), revision);
-  }
-
-  removeOwn(): Promise<boolean> {
-    return this.#runIfHeld(opFor.delete(this.key), undefined);
-  }
-
-  /** The token comes from the caller and may be another holder's, so the value is compared too. */
-  async #runIfHeld(op: Op, revision: number | undefined): Promise<boolean> {
-    const conditions = [{ key: this.key, value: Buffer.from(this.holder), revision }];
-    const settled = await this.#run(transactionOp({ conditions, ops: [op], elseOps: [] }));
-    return transactionResultOf(settled).succeeded;
-  }
+export function lockOpsOf(run: RunOp): LockOps {
+  return {
+    read: async (key) => readOf(await run(opFor.get(key))).result,
+    write: async (op) => {
+      const written = writtenOf(await run(op));
+      return appliedRevision(written.revision, written.isApplied, written);
+    },
+  };
 }
 
 export function requireLockKey(key: string): void {
@@ -93,7 +81,7 @@ export function requireLockKey(key: string): void {
 }
 
 export async function readHolder(key: string, run: RunOp): Promise<HolderState> {
-  const { found, value, revision } = readOf(await run(opFor.get(key))).result;
+  const { found, value, revision } = await lockOpsOf(run).read(key);
   return { holder: found ? holderIn(value) : undefined, revision };
 }
 

@@ -1,11 +1,24 @@
 /**
- * How a contender acquires, renews and releases a lock, in the SDK and in the `Locks` service.
+ * How a claim acquires, renews and releases a lock, in the SDK and in the `Locks` service.
  *
- * The contender that creates the key holds the lock, and the key's revision is the fencing token.
- * Every later write is conditional, so it cannot affect a successor's lock. A condition can also
- * fail because of a write of the same contender whose response it has not seen. Where that is
- * possible, the contender reads the key, and continues with the revision that it finds.
+ * The claim that creates the key holds the lock, and the key's revision is the fencing token. Every
+ * later write depends on the claim's mark, so it cannot affect a successor's lock. Copies of a
+ * retried call can run on several nodes in any order, so no step undoes what another has granted:
+ * a repeated acquisition finds its own lock, and a renewal only touches the key.
  */
+import {
+  asLock,
+  decodeTransactionResult,
+  type KeyCondition,
+  type Op,
+  type OpPayload,
+  opFor,
+  provided,
+  type ReadResult,
+  tagged,
+} from '@cashe/codec/api';
+import { transactionOp } from '../calls/transaction-op.js';
+import { CasheError, isRejected } from '../error.js';
 
 export const LOCK_TTL_MS_DEFAULT = 10_000;
 /**
@@ -13,95 +26,123 @@ export const LOCK_TTL_MS_DEFAULT = 10_000;
  * margin for clock drift.
  */
 export const VALIDITY_FRACTION = 0.99;
+/** A gRPC client sends the value with each renewal. */
+export const REGISTRATION_BYTES_MAX = 65_536;
 
-/** The lock's value and revision as last observed. `holder` is undefined if the lock was free. */
-export interface HolderState {
-  readonly holder: string | undefined;
-  readonly revision: number;
+/** What one contender writes to a lock's key. */
+export interface Claim {
+  readonly key: string;
+  readonly ttlMs: number;
+  readonly value: Uint8Array;
+  /** Invalidating one of these tags releases the lock. */
+  readonly tags: readonly string[];
+  /** Holds only while the key is this claim's. */
+  readonly mark: Pick<KeyCondition, 'tag' | 'value'>;
 }
 
-/** One contender's ops on the key of one lock. */
-export interface Contender {
-  /** The value of the key while this contender holds the lock. */
-  readonly holder: string;
-  /**
-   * Whether several calls can act as this contender, as the retries of a `Locks` call do. An
-   * acquisition may then find the lock already acquired. Such a contender must never rewrite the
-   * key, because the other calls rely on its revision. Any other contender may rewrite the key.
-   */
-  readonly isShared: boolean;
-  read(): Promise<HolderState>;
-  /** Creates the key if it is absent. Returns its revision, or undefined if the key exists. */
-  create(): Promise<number | undefined>;
-  /** Restarts the TTL if the key has this revision, and returns the key's revision afterwards. */
-  extend(revision: number): Promise<number | undefined>;
-  /** Deletes the key if it has this revision, and returns whether it had. */
-  remove(revision: number): Promise<boolean>;
-  /** Deletes the key if its value is `holder`. Without this op, that takes a read and a write. */
-  removeOwn?(): Promise<boolean>;
+/** Runs the algorithm's ops. */
+export interface LockOps {
+  read(key: string): Promise<Pick<ReadResult, 'found' | 'revision' | 'value'>>;
+  /** Resolves to the `appliedRevision`. */
+  write(op: Op): Promise<number | undefined>;
 }
 
-interface Renewal {
-  readonly revision: number;
-  /** If false, the contender still holds the lock, but must repeat the renewal with `revision`. */
-  readonly isExtended: boolean;
+/** Returns the revision of a write or a transaction, or undefined if its condition has failed. */
+export function appliedRevision(
+  revision: number,
+  isApplied: boolean,
+  payload: OpPayload | undefined,
+): number | undefined {
+  if (payload?.result === undefined) return isApplied ? revision : undefined;
+  const result = decodeTransactionResult(payload.result);
+  return result.succeeded ? result.revision : undefined;
+}
+
+/** The value is `holder`, which no other contender may use. */
+export function lockClaim(
+  key: string,
+  ttlMs: number,
+  holder: string,
+  tags: readonly string[] = [],
+): Claim {
+  const value = Buffer.from(holder);
+  return { key, ttlMs, value, tags, mark: { value } };
+}
+
+/** The value is the user's, and another process may have the same, so a tag carries the `id`. */
+export function registrationClaim(
+  key: string,
+  ttlMs: number,
+  id: string,
+  value: Uint8Array,
+): Claim {
+  const tag = `<cashe-owner=${id}>`;
+  return { key, ttlMs, value, tags: [tag], mark: { tag } };
+}
+
+/** The write of the claim's key, under this condition. The lock flag protects it from eviction. */
+export function claimOp(
+  { key, tags, ttlMs, value }: Claim,
+  condition: { readonly ifAbsent: true } | { readonly ifRevision: number },
+): Op {
+  return provided(tagged(asLock(opFor.set(key, value, ttlMs)), tags), condition);
 }
 
 /**
- * Returns the token, or undefined if the lock has another holder. Unless `writesFirst` is set, the
- * contender reads first, so waiters add nothing to the log. The loop repeats only if the key has
- * changed meanwhile, and ends when an op reaches its deadline.
+ * Returns the token, or undefined if the lock has another holder. A free lock costs one write. If
+ * an earlier attempt found that it `wasHeld`, this one reads first, so waiters add nothing to the
+ * log. The loop repeats only if the key has changed, and ends when an op reaches its deadline.
  */
 export async function tryLock(
-  contender: Contender,
-  writesFirst: boolean,
+  ops: LockOps,
+  claim: Claim,
+  wasHeld: boolean,
 ): Promise<number | undefined> {
-  for (let isFree = writesFirst; ; ) {
-    if (isFree) {
-      const token = await contender.create();
-      if (token !== undefined || !contender.isShared) return token;
-    }
-    const { holder, revision } = await contender.read();
-    isFree = holder === undefined;
+  if (!wasHeld && claim.mark.tag !== undefined) await requireTagConditions(ops, claim);
+  let foreignRevision: number | undefined;
+  for (let isFree = !wasHeld; ; ) {
+    const token = isFree ? await ops.write(claimOp(claim, { ifAbsent: true })) : undefined;
+    if (token !== undefined) return token;
+    const { found, revision, value } = await ops.read(claim.key);
+    isFree = !found;
     if (isFree) continue;
-    if (holder !== contender.holder) return undefined;
-    if ((await extendLock(contender, revision))?.isExtended) return revision;
+    if (revision === foreignRevision || Buffer.compare(value, claim.value) !== 0) return undefined;
+    if (await extendLock(ops, claim, revision)) return revision;
+    foreignRevision = revision;
   }
 }
 
-/** Restarts the lock's TTL. Returns undefined if the lock was lost. */
-export async function extendLock(
-  contender: Contender,
-  revision: number,
-): Promise<Renewal | undefined> {
-  const extended = await contender.extend(revision);
-  if (extended !== undefined) return { revision: extended, isExtended: true };
-  const own = contender.isShared ? undefined : await ownRevision(contender);
-  return own === undefined ? undefined : { revision: own, isExtended: false };
+/** Restarts the lock's TTL. Returns false if the lock was lost. */
+export function extendLock(ops: LockOps, claim: Claim, token: number): Promise<boolean> {
+  return runIfHeld(ops, claim, token, [opFor.touch(claim.key, claim.ttlMs)]);
 }
 
-/**
- * Releases the lock, and returns whether the contender held it. `onError` is called if the first
- * write fails, which may leave the lock held.
- */
-export async function unlock(
-  contender: Contender,
-  revision: number,
-  onError?: () => void,
+/** Releases the lock, and returns whether the claim held it. Without `token`, any token matches. */
+export function unlock(ops: LockOps, claim: Claim, token?: number): Promise<boolean> {
+  return runIfHeld(ops, claim, token, [opFor.delete(claim.key)]);
+}
+
+/** The token alone proves nothing: it may be another holder's, or from before a rebuild. */
+async function runIfHeld(
+  ops: LockOps,
+  { key, mark }: Claim,
+  revision: number | undefined,
+  steps: readonly Op[],
 ): Promise<boolean> {
-  const removal = contender.remove(revision);
-  if (onError !== undefined) removal.catch(onError);
-  return (await removal) || (!contender.isShared && unlockIfHeld(contender));
+  const op = transactionOp({ conditions: [{ key, revision, ...mark }], ops: steps, elseOps: [] });
+  return (await ops.write(op)) !== undefined;
 }
 
-/** Like `unlock`, for a contender that does not know the key's revision. */
-export async function unlockIfHeld(contender: Contender): Promise<boolean> {
-  if (contender.removeOwn !== undefined) return contender.removeOwn();
-  const revision = await ownRevision(contender);
-  return revision !== undefined && contender.remove(revision);
-}
+/** How a leader of this release, and one of 0.15.0, rejects a condition on a tag. */
+const OUTDATED = /upgrade it first|of a condition is unknown/;
 
-async function ownRevision(contender: Contender): Promise<number | undefined> {
-  const { holder, revision } = await contender.read();
-  return holder === contender.holder ? revision : undefined;
+/** A cluster that is being upgraded would create a registration, and then reject its renewals. */
+async function requireTagConditions(ops: LockOps, claim: Claim): Promise<void> {
+  try {
+    await runIfHeld(ops, claim, undefined, []);
+  } catch (cause) {
+    if (!isRejected(cause, 'INVALID_ARGUMENT') || !OUTDATED.test(String(cause))) throw cause;
+    const message = 'registrations need log format 26: upgrade every node to 0.16.0 or later';
+    throw new CasheError('CONDITION_FAILED', message, { outcome: 'notCommitted', key: claim.key });
+  }
 }

@@ -3,11 +3,16 @@
  * followed by a space and the candidate's name.
  */
 import type { ChangeKind } from '@cashe/codec';
-import type { HolderState } from './lock-algorithm.js';
 
 /** The length of a holder's id, which is that of a UUID. */
 export const HOLDER_ID_CHARACTERS = 36;
 export const CANDIDATE_BYTES_MAX = 256;
+
+/** The lock's value and revision as last observed. `holder` is undefined if the lock was free. */
+export interface HolderState {
+  readonly holder: string | undefined;
+  readonly revision: number;
+}
 
 export type LockEvent<V> =
   | { readonly kind: 'set'; readonly revision: number; readonly value: V }

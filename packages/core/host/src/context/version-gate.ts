@@ -11,6 +11,7 @@ import {
   decodeTransaction,
   FORMAT_VERSION,
   formatOf,
+  formatOfConditions,
 } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 
@@ -40,8 +41,9 @@ export function knownToAll<Batch extends Ops>(batch: Batch, nodes: readonly Node
 /** The format version that an op needs, including the ops nested in a transaction. */
 function neededBy(op: DecodedOp): number {
   if (op.kind !== 'transaction') return formatOf(op);
-  const { ops, elseOps } = decodeTransaction(op);
-  return Math.max(...[op, ...ops, ...elseOps].map(formatOf));
+  const transaction = decodeTransaction(op);
+  const { ops, elseOps } = transaction;
+  return Math.max(formatOfConditions(transaction), ...[op, ...ops, ...elseOps].map(formatOf));
 }
 
 /** Returns a member that cannot apply the format. */

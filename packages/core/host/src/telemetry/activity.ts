@@ -26,7 +26,7 @@ export interface ActivityObserver {
    */
   evaluated(request: CommandRequest, unitCount: number): void;
   /** This leader has evaluated a command or script that flushes the databases. */
-  flushing(origin: Origin, group: number, databases: readonly number[]): void;
+  flushing(origin: Origin, group: number, databases: readonly number[], keptLocks: number): void;
   /** An announced pause of this node has ended. */
   paused(pause: Pause): void;
 }

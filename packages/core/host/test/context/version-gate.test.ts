@@ -1,6 +1,15 @@
 // An op that a member's older release could not apply is rejected individually, naming that member.
 // Once all members support it, the entry records the format version that it needs.
-import { BASE_FORMAT, Code, DecodedOp, deriveLimits, FORMAT_VERSION, opFor } from '@cashe/codec';
+import {
+  BASE_FORMAT,
+  Code,
+  DecodedOp,
+  deriveLimits,
+  encodeTransaction,
+  FeatureFormat,
+  FORMAT_VERSION,
+  opFor,
+} from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import { expect, it } from '@jest/globals';
 import { anonymous } from '../../../../server/test/support/origins.js';
@@ -44,6 +53,14 @@ it('rejects only the op that some member could not apply', () => {
     weight: 3,
   });
   expect(knownToAll(batch, members(newer, newer, newer))).toBe(batch);
+});
+
+it('rejects a condition on a tag until every member knows it', () => {
+  const transaction = { conditions: [{ key: 'k', tag: 'owner' }], ops: [], elseOps: [] };
+  const op = DecodedOp.of(opFor.transaction('k', encodeTransaction(transaction)));
+  const batch = { ops: [op], rejections: [], format: FeatureFormat.tagConditions, weight: 1 };
+  expect(knownToAll(batch, members(FORMAT_VERSION, BASE_FORMAT)).ops).toEqual([undefined]);
+  expect(knownToAll(batch, members(FORMAT_VERSION)).ops).toEqual([op]);
 });
 
 it('takes a member with an older record to support the base format', () => {

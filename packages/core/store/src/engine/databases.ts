@@ -65,15 +65,20 @@ export class Databases {
     return this.stampOf(record) <= (this.boundaries[this.records.databaseOf(record)] ?? 0);
   }
 
-  flush(database: number): void {
-    const size = this.size(database);
-    if (size === 0) return;
+  /**
+   * Returns false if there is nothing to flush. Otherwise the caller must at once give new stamps
+   * to `keptCount` records, which all have a TTL.
+   */
+  flush(database: number, keptCount: number): boolean {
+    const size = this.size(database) - keptCount;
+    if (size === 0) return false;
     if (!this.isFlushing) this.startWalk();
     this.flushed[database]! += size;
-    this.expiring[database] = 0;
+    this.expiring[database] = keptCount;
     this.boundaries[database] = this.list.moves;
     this.boundaryMax = this.list.moves;
     this.records.arePlain = false;
+    return true;
   }
 
   /** Called after a record has been created or restored. */

@@ -2,8 +2,10 @@
 import {
   type DecodedEffect,
   EffectKind,
+  IMPLIED_LOCK,
   isIdempotencyRecordAt,
   isQuietEffect,
+  KEEPS_LOCKS,
   type KeySpan,
   librariesOfEffect,
   tagsOfEffect,
@@ -15,7 +17,7 @@ import { EVICTIONS_PER_ENTRY_MAX } from '../limits.js';
 import { LEGACY_ENTRY_BYTES, TTL_BYTES } from '../record-bytes.js';
 import { EditedCollection, OpenCollections } from './collection-edits.js';
 import type { Engine } from './engine.js';
-import { UNKNOWN_HOLDER } from './locks.js';
+import { IMPLIED_HOLDER, UNKNOWN_HOLDER } from './locks.js';
 import type { Item } from './pages.js';
 import { lengthInPlace, Patches } from './patches.js';
 import { NONE, STRING_TYPE } from './records.js';
@@ -124,7 +126,7 @@ function applyRun(
       return copy(engine, effect);
     case EffectKind.FLUSH:
       open.closeAll();
-      engine.flush(effect.first);
+      engine.flush(effect.first, effect.second === KEEPS_LOCKS);
       return 0;
     case EffectKind.TAG:
       open.close(effect);
@@ -167,8 +169,10 @@ function put(engine: Engine, effect: DecodedEffect): number {
     return 0;
   }
   const write = replacing(effect, effect.first, noTags);
-  if (effect.second !== 1 || effect.first === 0) return store(engine, write, undefined);
-  engine.session = UNKNOWN_HOLDER;
+  const isImplied = effect.second === IMPLIED_LOCK;
+  const isLock = (isImplied || effect.second === 1) && effect.first > 0;
+  if (!isLock) return store(engine, write, undefined);
+  engine.session = isImplied ? IMPLIED_HOLDER : UNKNOWN_HOLDER;
   return store(engine, { ...write, lock: true }, undefined);
 }
 

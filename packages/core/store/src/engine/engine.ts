@@ -500,12 +500,37 @@ export class Engine {
     this.capacity.settle();
   }
 
-  /** Logically deletes all keys of the database. */
-  flush(database: number): void {
+  /** Only commands reach the other databases, so a lock there is implied even without the mark. */
+  isKeptLock(record: number): boolean {
+    return this.locks.isDeclared(record) && this.records.databaseOf(record) === 0;
+  }
+
+  /** Returns the locks that a flush at this time leaves, in no particular order. */
+  keptLocks(atMs: number): number[] {
+    const { locks } = this;
+    if (locks.declaredCount === 0) return [];
+    return locks.records().filter((one) => this.isKeptLock(one) && !this.isExpired(one, atMs));
+  }
+
+  /** Sorts records by their last use, which unlike their numbers is the same on every replica. */
+  inLruOrder(list: number[]): number[] {
+    const stampOf = (record: number): number => this.records.counter(record, Counter.stamp);
+    return list.sort((a, b) => stampOf(a) - stampOf(b));
+  }
+
+  /** Logically deletes all keys of the database, except for its `keptLocks` if it `keepsLocks`. */
+  flush(database: number, keepsLocks: boolean): void {
     this.onFlush?.(database);
-    this.databases.flush(database);
+    const kept = keepsLocks && database === 0 ? this.keptLocks(this.nowMs) : [];
     this.hiddenAt = this.revision;
-    this.slotCounts.clear(database);
+    if (this.databases.flush(database, kept.length)) {
+      this.slotCounts.clear(database);
+      // Using a lock moves it beyond the flush's boundary. Its revision and expiry stay.
+      for (const record of this.inLruOrder(kept)) {
+        this.renew(record, undefined);
+        this.slotCounts.change(record, this.pages.peek(record), 1);
+      }
+    }
     const bytes = Uint8Array.of(EXTENDED_KEY_MARK, database);
     this.keyListener?.('flush', { bytes, keyStart: 0, keyEnd: bytes.length }, true);
   }

@@ -39,6 +39,7 @@ export class EngineView implements KeyView {
   metUnloggedExpiry = false;
   private readonly engine: Engine;
   private readonly hints: RecencyHints | undefined;
+  private locks: ReadonlySet<Bytes> | undefined = undefined;
 
   constructor(engine: Engine, nowMs: number, hints: RecencyHints | undefined) {
     this.engine = engine;
@@ -89,6 +90,23 @@ export class EngineView implements KeyView {
     // Commands look up no key in an empty database.
     if (due > 0 && due === stored) this.metUnloggedExpiry = true;
     return stored - due;
+  }
+
+  keptLocks(): ReadonlySet<Bytes> {
+    const { engine } = this;
+    this.readsAllKeys();
+    if (this.locks !== undefined) return this.locks;
+    const locks = new Set<Bytes>();
+    for (const record of engine.keptLocks(this.nowMs)) {
+      const item = engine.pages.peek(record);
+      if (!engine.isForeign?.(item)) locks.add(binaryOf(item.bytes, item.keyStart, item.keyEnd));
+    }
+    this.locks = locks;
+    return locks;
+  }
+
+  get lockCount(): number {
+    return this.engine.locks.declaredCount;
   }
 
   private readsAllKeys(): void {

@@ -11,10 +11,12 @@ import { renumberIn } from './record-map.js';
 import { NONE } from './records.js';
 
 /**
- * The holder of a lock that a command wrote, or that migrated from another shard and has not been
- * renewed. No session has id 0.
+ * The holder of a lock that migrated from another shard, or that a command wrote before
+ * `FeatureFormat.keptLocks`. No session has id 0.
  */
 export const UNKNOWN_HOLDER = 0;
+/** The holder of an IMPLIED_LOCK. A session's id is a log index, which never gets this high. */
+export const IMPLIED_HOLDER: number = Number.MAX_SAFE_INTEGER;
 
 /** A holder with several locks may use at most this fraction of the quota left by others. */
 const HOLDER_FRACTION = 3 / 4;
@@ -47,6 +49,16 @@ export class Locks {
 
   has(record: number): boolean {
     return this.size > 0 && this.byRecord.has(record);
+  }
+
+  /** Whether a client has asked for the record to be a lock, rather than implied it. */
+  isDeclared(record: number): boolean {
+    return this.has(record) && this.holderOf(record) !== IMPLIED_HOLDER;
+  }
+
+  /** The number of records that `isDeclared`. */
+  get declaredCount(): number {
+    return this.size - (this.byHolder.get(IMPLIED_HOLDER)?.entries ?? 0);
   }
 
   /** Returns the records that are locks. Their order may differ between replicas. */

@@ -16,9 +16,11 @@ import {
   encodeCountPage,
   encodeScanPage,
   isWide,
+  keyText,
   missedRead,
   type ReadKind,
   type ReadResult,
+  type ScannedKey,
   type ScanPage,
   type Step,
   sumOfCounts,
@@ -213,6 +215,7 @@ function counted(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
 
 /**
  * Serves one page of a clear: lists the keys written before the clear began, with their revisions.
+ * A key that becomes a lock after this listing gets a new revision, so the clear leaves that too.
  */
 function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   const range = unlessMalformed(() => decodeClearRange(op.value));
@@ -222,8 +225,16 @@ function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
   const prefix = op.bytes.subarray(op.keyStart, op.keyEnd);
   const query = { ...everyKey, prefix, start, limit, bytesMax: SCANNED_BYTES_MAX };
   const page = scan(engine, query, atMs) ?? emptyPage(query);
-  const keys = page.keys.filter(({ revision }) => revision < before);
-  return { ...present, revision: before, value: encodeScanPage({ ...page, keys }) };
+  const keys: ScannedKey[] = [];
+  const keptLocks: string[] = [];
+  const hasLocks = engine.locks.declaredCount > 0;
+  for (const listed of page.keys) {
+    const span = { bytes: listed.key, keyStart: 0, keyEnd: listed.key.length };
+    if (hasLocks && engine.isKeptLock(engine.stored(span))) {
+      if (!engine.isForeign?.(span)) keptLocks.push(keyText(span));
+    } else if (listed.revision < before) keys.push(listed);
+  }
+  return { ...present, revision: before, value: encodeScanPage({ ...page, keys, keptLocks }) };
 }
 
 /**

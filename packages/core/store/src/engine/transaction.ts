@@ -58,7 +58,8 @@ function rejected(succeeded: boolean, { index, code, why }: StepRejection): OpRe
   return { code, message: `${name}: ${why}; nothing was changed`, revision: 0 };
 }
 
-function holds(engine: Engine, { exists, key, revision, value, version }: KeyCondition): boolean {
+function holds(engine: Engine, condition: KeyCondition): boolean {
+  const { exists, key, revision, tag, value, version } = condition;
   const record = engine.find(keySpanOf(key), engine.nowMs);
   const isThere = record !== NONE;
   if (exists !== undefined && exists !== isThere) return false;
@@ -67,6 +68,7 @@ function holds(engine: Engine, { exists, key, revision, value, version }: KeyCon
   if (revision !== undefined && !isRevision) return false;
   const isVersion = version === (isThere ? records.counter(record, Counter.version) : 0);
   if (version !== undefined && !isVersion) return false;
+  if (tag !== undefined && !(isThere && engine.tags.namesOf(record).includes(tag))) return false;
   if (value === undefined) return true;
   const isString = isThere && records.typeOf(record) === STRING_TYPE;
   return isString && equalBytes(engine.pages.valueOf(record), value);

@@ -6,7 +6,7 @@ import {
   VALUES_MOVED_PER_ENTRY_MAX,
 } from '../limits.js';
 import type { Engine } from './engine.js';
-import { Counter, NONE } from './records.js';
+import { NONE } from './records.js';
 
 /**
  * Returns the time at which a log entry is next needed to expire keys, or Infinity. Returns the
@@ -80,12 +80,10 @@ export function restartLeases(engine: Engine): void {
 
 function restartLocks(engine: Engine): void {
   const { ttlTable, records } = engine;
-  const stampOf = (record: number): number => records.counter(record, Counter.stamp);
   const locks = engine.locks
     .records()
     .filter((record) => !engine.tags.isInvalid(record) && !engine.databases.isFlushed(record));
-  // Renew the locks in LRU order, which is the same on every replica. Record numbers are not.
-  for (const record of locks.sort((a, b) => stampOf(a) - stampOf(b))) {
+  for (const record of engine.inLruOrder(locks)) {
     engine.renew(record, ttlTable.ttlMs(records.ttlIdOf(record)));
   }
 }

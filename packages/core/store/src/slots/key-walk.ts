@@ -299,6 +299,7 @@ export class EngineWalk implements KeyWalk, KeyWatcher {
       expireAtMs: ttlId === NONE ? 0 : this.#engine.expiryOf(record),
       tags: tags.namesOf(record),
       lock: locks.has(record),
+      isImplied: locks.has(record) && !locks.isDeclared(record),
       type: records.typeOf(record),
       isEdit,
       deleted,

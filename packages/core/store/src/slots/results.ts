@@ -18,7 +18,7 @@ import { layoutOf, runOf } from '../collections/layouts.js';
 import { type ControlResponse, controlDone } from '../control-response.js';
 import type { Engine } from '../engine/engine.js';
 import { HASH_TYPE, startsWithClock } from '../engine/field-ttl-table.js';
-import { UNKNOWN_HOLDER } from '../engine/locks.js';
+import { IMPLIED_HOLDER, UNKNOWN_HOLDER } from '../engine/locks.js';
 import { NONE, STRING_TYPE } from '../engine/records.js';
 import { later } from '../engine/ttl-restart.js';
 import { collectionItem, contentOf, type RestoredRecord } from '../engine/written.js';
@@ -143,7 +143,7 @@ function arrived(engine: Engine, key: MovedKey, sourceMs: number): RestoredRecor
     ttlMs,
     expireAtMs: ttlMs === 0 ? 0 : later(engine.nowMs, leftMs),
     tags,
-    lockHolder: key.lock ? UNKNOWN_HOLDER : undefined,
+    lockHolder: key.lock ? (key.isImplied ? IMPLIED_HOLDER : UNKNOWN_HOLDER) : undefined,
   };
 }
 

@@ -5,9 +5,10 @@ import { EffectModel } from '../support/effect-model.js';
 import { commit, contentsOf } from '../support/effects.js';
 import { seeded } from '../support/random.js';
 
-it.each([1, 2, 3])('matches a model, also in snapshots taken meanwhile: seed %d', (seed) => {
+it.each([1, 2, 3, 4, 5])('matches a model, also in snapshots taken meanwhile: seed %d', (seed) => {
   const random = seeded(seed);
-  const model = new EffectModel(random);
+  const hasLocks = seed > 3;
+  const model = new EffectModel(random, hasLocks);
   const driver = new Driver();
   driver.session = driver.open();
   const { machine } = driver;
@@ -35,4 +36,5 @@ it.each([1, 2, 3])('matches a model, also in snapshots taken meanwhile: seed %d'
     expect(replica.digest()).toEqual(machine.digest());
     expect(replica.stats()).toEqual(machine.stats());
   }
+  expect(model.keptLocks > 5).toBe(hasLocks);
 });

@@ -1,5 +1,5 @@
 /** Migrates all slots from one store to another while collections change. */
-import { Code } from '@cashe/codec';
+import { BASE_FORMAT, Code, FeatureFormat } from '@cashe/codec';
 import { expect, it } from '@jest/globals';
 import { checkInvariants } from '../../src/index.js';
 import type { Store } from '../../src/store.js';
@@ -25,6 +25,18 @@ it.each([1, 2, 3, 4])('moves the final state of randomly changing keys: seed %d'
   expect(contentsOf(target.machine)).toEqual(model.contents());
   expect(target.machine.stats().bytes).toBe(source.machine.stats().bytes);
   checkInvariants(target.machine);
+});
+
+it.each([false, true])('moves the mark that lets a flush remove a lock: %s', (isImplied) => {
+  const migration = new Migration();
+  const { source, target } = migration;
+  commit(source, [effectFor.lock('k', 'v', 60_000, isImplied)]);
+  migration.begin();
+  expect(migration.finish()).toBe(Code.OK);
+  expect(migration.formatMax).toBe(isImplied ? FeatureFormat.keptLocks : BASE_FORMAT);
+  target.machine = restore([snapshotOf(target.machine)], target.machine.appliedIndex);
+  commit(target, [effectFor.flush(0, true)]);
+  expect(Object.keys(contentsOf(target.machine))).toEqual(isImplied ? [] : ['k']);
 });
 
 it('catches up with a large collection that changes between all chunks', () => {

@@ -16,6 +16,7 @@ interface Value {
   readonly elements: MapModel;
   expireAtMs: number;
   tags?: readonly string[];
+  isDeclaredLock?: boolean;
 }
 
 const KEYS = [0, 1, 15].flatMap((database) =>
@@ -26,10 +27,14 @@ const KEYS = [0, 1, 15].flatMap((database) =>
 export class EffectModel {
   readonly #values = new Map<Bytes, Value>();
   readonly #random: ReturnType<typeof seeded>;
+  readonly #hasLocks: boolean;
   #nowMs = 0;
+  /** How often a flush has left a lock. */
+  keptLocks = 0;
 
-  constructor(random: ReturnType<typeof seeded>) {
+  constructor(random: ReturnType<typeof seeded>, hasLocks = false) {
     this.#random = random;
+    this.#hasLocks = hasLocks;
   }
 
   advance(nowMs: number): void {
@@ -62,6 +67,12 @@ export class EffectModel {
     const expireAtMs = ttlMs && this.#nowMs + ttlMs;
     const text = 'v'.repeat(random(20));
     const choice = random(100);
+    if (this.#hasLocks && choice >= 85) {
+      const isImplied = random(3) === 0;
+      const lock = { type: 'string', text, elements: new MapModel(), isDeclaredLock: !isImplied };
+      this.#values.set(key, { ...lock, expireAtMs: this.#nowMs + 200 });
+      return [effectFor.lock(key, text, 200, isImplied)];
+    }
     if (old === undefined || choice < 4) {
       const type = random(3) === 0 ? 'string' : collectionTypes[random(5)]!;
       this.#values.set(key, { type, text, elements: new MapModel(), expireAtMs });
@@ -69,10 +80,13 @@ export class EffectModel {
       const mark = random(3) === 0 ? '' : COMPACT_MARK;
       return [effectFor.create(key, type, ttlMs, mark), ...this.#edit(key)];
     }
-    if (choice < 6) {
-      const database = databaseOfStored(key);
-      for (const one of KEYS) if (databaseOfStored(one) === database) this.#values.delete(one);
-      return [effectFor.flush(database)];
+    if (choice < 6 || (this.#hasLocks && choice >= 80)) {
+      const [database, keepsLocks] = [databaseOfStored(key), this.#hasLocks && random(4) > 0];
+      for (const one of KEYS.filter((stored) => databaseOfStored(stored) === database)) {
+        if (keepsLocks && database === 0 && this.#values.get(one)?.isDeclaredLock) this.keptLocks++;
+        else this.#values.delete(one);
+      }
+      return [effectFor.flush(database, keepsLocks)];
     }
     if (choice < 10) {
       this.#values.delete(key);
@@ -80,13 +94,19 @@ export class EffectModel {
     }
     if (choice < 20) {
       old.expireAtMs = expireAtMs;
+      old.isDeclaredLock &&= ttlMs > 0;
       return [effectFor.expire(key, ttlMs)];
     }
     if (choice < 30) {
       const to = KEYS.filter((one) => one !== key)[random(KEYS.length - 1)]!;
-      this.#values.set(to, { ...old, elements: new MapModel(old.elements.entries) });
+      this.#values.set(to, {
+        ...old,
+        elements: new MapModel(old.elements.entries),
+        isDeclaredLock: false,
+      });
       return [effectFor.copy(key, to)];
     }
+    old.isDeclaredLock = false;
     if (choice < 38) {
       old.tags = ['x', 'größe', 'z'].filter(() => random(2) === 0);
       return [effectFor.tag(key, old.tags)];

@@ -7,6 +7,8 @@ import {
   DATABASE_COUNT,
   EffectKind,
   encodeTags,
+  IMPLIED_LOCK,
+  KEEPS_LOCKS,
   valueTypes,
 } from '@cashe/codec';
 import { encodeEffect } from '../../../codec/test/support/encode-effect.js';
@@ -16,6 +18,8 @@ import type { Driver } from './driver.js';
 export const effectFor = {
   put: (key: Bytes, value: Bytes, ttlMs = 0) =>
     encodeEffect(EffectKind.PUT, key, '', value, ttlMs, 0),
+  lock: (key: Bytes, value: Bytes, ttlMs: number, isImplied: boolean) =>
+    encodeEffect(EffectKind.PUT, key, '', value, ttlMs, isImplied ? IMPLIED_LOCK : 1),
   update: (key: Bytes, value: Bytes) => encodeEffect(EffectKind.UPDATE, key, '', value, 0, 0),
   patch: (key: Bytes, offset: number, value: Bytes) =>
     encodeEffect(EffectKind.PATCH, key, '', value, offset, 0),
@@ -30,7 +34,8 @@ export const effectFor = {
   copy: (key: Bytes, to: Bytes) => encodeEffect(EffectKind.COPY, key, to, '', 0, 0),
   tag: (key: Bytes, tags: readonly string[]) =>
     encodeEffect(EffectKind.TAG, key, '', encodeTags(tags), 0, 0),
-  flush: (database: number) => encodeEffect(EffectKind.FLUSH, '', '', '', database, 0),
+  flush: (database: number, keepsLocks = false) =>
+    encodeEffect(EffectKind.FLUSH, '', '', '', database, keepsLocks ? KEEPS_LOCKS : 0),
 };
 
 /** Applies a round. Each argument is the effects of one change. */

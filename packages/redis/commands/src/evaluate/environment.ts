@@ -84,7 +84,7 @@ export interface ShardView extends Omit<ShardReply, 'reply'> {
   /** On the coordinator: returns false, and discards the unit, if KEYS would take too long. */
   mayList?(database: number): boolean;
   /** On the coordinator: hides the shard's keys from later units, if the current one succeeds. */
-  flush?(database: number): void;
+  flush?(flushBits: number): void;
 }
 
 /** Learns which keys are used together. */

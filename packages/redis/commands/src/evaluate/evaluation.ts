@@ -707,6 +707,14 @@ export class Evaluation implements CommandContext, KeyspaceUser {
     this.format = format;
   }
 
+  /** Like `requireFormat`, for a feature that is left out while some member lacks it. */
+  useFormatIfKnown(format: number): boolean {
+    if (format > this.format && this.environment.outdatedMember?.(format) !== undefined)
+      return false;
+    this.format = Math.max(this.format, format);
+    return true;
+  }
+
   authorizeGlobalWrite(): void {
     this.#authorizeWrite('');
   }

@@ -75,10 +75,7 @@ export function runOnce(
 /** A node tells a shard's rejection of the token from a script's copy of it only by its outcome. */
 function mayMark(evaluation: Evaluation, error: Bytes): boolean {
   if (Object.values(idempotencyErrors).some((text) => error.includes(text))) return false;
-  const format = FeatureFormat.scriptRecordMarks;
-  if (evaluation.environment.outdatedMember?.(format) !== undefined) return false;
-  evaluation.requireFormat(format, 'marked records');
-  return true;
+  return evaluation.useFormatIfKnown(FeatureFormat.scriptRecordMarks);
 }
 
 /** Copies of entries leave as much of the allowance as the spare pool has, for later deliveries. */

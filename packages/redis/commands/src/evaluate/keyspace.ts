@@ -10,7 +10,9 @@ import {
   EDITABLE_BYTES_MIN,
   EffectKind,
   encodeTags,
+  FeatureFormat,
   INTEGER_MAX,
+  KEEPS_LOCKS,
   KEY_BYTES_MAX,
   keyOfStored,
   LARGE_VALUE_BYTES_MIN,
@@ -230,10 +232,11 @@ export class OverlayKeyspace implements Keyspace {
   }
 
   flush(): void {
-    this.#user.charge(STEPS_PER_ACCESS + this.#overlay.writtenCount);
-    const { environment, shards } = this.#user;
-    this.#overlay.flush(this.index, environment.gathering && shards);
-    this.#overlay.record(EffectKind.FLUSH, '', '', '', this.index, 0);
+    const [user, overlay] = [this.#user, this.#overlay];
+    const keepsLocks = this.index === 0 && user.useFormatIfKnown(FeatureFormat.keptLocks);
+    user.charge(STEPS_PER_ACCESS + overlay.flushSteps(this.index));
+    overlay.flush(this.index, keepsLocks, user.environment.gathering && user.shards);
+    overlay.record(EffectKind.FLUSH, '', '', '', this.index, keepsLocks ? KEEPS_LOCKS : 0);
   }
 
   /** A key's database is part of its stored name, so the keys are moved one by one. */

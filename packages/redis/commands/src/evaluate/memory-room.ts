@@ -4,7 +4,7 @@
  * the limit by a reserve, because only they can free the memory. See
  * docs/internals/store.md#the-consumers-reserve.
  */
-import { type Bytes, EffectKind, type KeyView } from '@cashe/codec';
+import { type Bytes, EffectKind, FeatureFormat, IMPLIED_LOCK, type KeyView } from '@cashe/codec';
 import type { Backlog, Environment, Usage } from './environment.js';
 import type { Footprint, Overlay, Savepoint } from './overlay.js';
 import { KEY_TOO_LARGE } from './write-limits.js';
@@ -34,6 +34,7 @@ interface Evaluation {
   readonly overlay: Overlay;
   readonly hasTaken: boolean;
   readonly mayLock: boolean;
+  useFormatIfKnown(format: number): boolean;
   readonly mayTakeElsewhere: boolean;
   readonly isRestoring: boolean;
   readonly isKeyValueOp: boolean;
@@ -311,7 +312,8 @@ export class MemoryRoom {
     const wasLock = view.lookup(key, false)?.isLock === true;
     if (!wasLock && !this.#evaluation.mayLock) return;
     const { dataBytes, expireAtMs, value } = overlay.lookup(key, false)!;
-    overlay.record(EffectKind.PUT, key, '', value, expireAtMs - view.nowMs, 1);
+    const lock = this.#evaluation.useFormatIfKnown(FeatureFormat.keptLocks) ? IMPLIED_LOCK : 1;
+    overlay.record(EffectKind.PUT, key, '', value, expireAtMs - view.nowMs, lock);
     if (wasLock) return;
     this.#bytesLeft -= view.chargeOf(key, dataBytes, true);
     this.#entriesLeft -= 1;

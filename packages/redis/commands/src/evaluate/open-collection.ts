@@ -39,6 +39,7 @@ export interface KeyspaceUser {
   readonly isPlain: boolean;
   charge(steps: number): void;
   requireFormat(format: number, feature: string): void;
+  useFormatIfKnown(format: number): boolean;
   /** Called for every key that is accessed. Throws if its slot is not allowed. */
   useKey(key: Bytes, database: number): void;
   /** Reports a cache hit or miss. */

@@ -26,6 +26,7 @@ import {
 import { LimitError } from '../errors.js';
 import type { Speculation } from '../scripts/speculation.js';
 import type { Publication, ShardView } from './environment.js';
+import { flushBits, leavesLocks } from './flush-bits.js';
 import { StringDraft } from './string-draft.js';
 import { CollectionValue, Draft, draftOf, PatchedValue, stringValue } from './values.js';
 
@@ -39,6 +40,8 @@ const GROWN_BYTES_MIN = 32 * 1024 * 1024;
  * watched. Each further change counts this part of the string, which bounds that replica's pause.
  */
 const REPATCHED_PART: number = 1 / 64;
+
+const noKeys: ReadonlySet<Bytes> = new Set();
 
 export interface Savepoint {
   readonly undoCount: number;
@@ -83,8 +86,7 @@ export class Overlay {
   borrowableBytes = 0;
   #written: Written = new Map();
   /**
-   * A bit set of the databases that a buffered flush has emptied. Their keys in the store are
-   * hidden.
+   * The `flushBits` of the buffered flushes. The keys in the store that they delete are hidden.
    */
   #flushed = 0;
   /** The store's keys with one of these tags are hidden too. */
@@ -111,8 +113,8 @@ export class Overlay {
   lookup(key: Bytes, isUse: boolean): StoredValue | undefined {
     const written = this.#written.size === 0 ? undefined : this.#written.get(key);
     if (written !== undefined) return written ?? undefined;
-    const isFlushed = this.#flushed !== 0 && this.#isFlushed(databaseOf(key));
-    const stored = isFlushed ? undefined : this.view.lookup(key, isUse);
+    const stored =
+      this.#flushed !== 0 && this.#hides(key) ? undefined : this.view.lookup(key, isUse);
     return this.#invalidTags !== undefined && this.#isInvalid(stored) ? undefined : stored;
   }
 
@@ -153,7 +155,7 @@ export class Overlay {
   /** Whether a buffered write or flush has changed the key. */
   hasChanged(key: Bytes): boolean {
     if (this.#written.has(key)) return true;
-    return this.#isFlushed(databaseOf(key)) && this.view.lookup(key, false) !== undefined;
+    return this.#hides(key) && this.view.lookup(key, false) !== undefined;
   }
 
   /** Like `hasChanged`, but ignores quiet writes. */
@@ -274,8 +276,9 @@ export class Overlay {
   }
 
   /** With `shards`, it covers only those, and they hide their stored keys themselves. */
-  flush(database: number, shards?: readonly ShardView[]): void {
+  flush(database: number, keepsLocks: boolean, shards?: readonly ShardView[]): void {
     this.#undo.push({ key: undefined, written: this.#written, flushed: this.#flushed });
+    const locks = keepsLocks && database === 0 ? this.#retimedLocks() : noKeys;
     // The database's buffered keys stay in the map, marked as deleted, so that a WATCH of them
     // still sees a change.
     const kept: Written = new Map();
@@ -283,16 +286,35 @@ export class Overlay {
       const isCovered =
         value !== null &&
         databaseOf(key) === database &&
+        !locks.has(key) &&
         (shards?.some((one) => one.owns(key)) ?? true);
       kept.set(key, isCovered ? null : value);
     }
     this.#written = kept;
-    if (shards === undefined) {
-      this.#flushed |= 1 << database;
-    }
-    for (const shard of shards ?? []) shard.flush?.(database);
+    const bits = flushBits(database, keepsLocks);
+    if (shards === undefined) this.#flushed |= bits;
+    for (const shard of shards ?? []) shard.flush?.(bits);
     this.#addedKeys = undefined;
     this.version++;
+  }
+
+  /** The work of a flush, here and in `apply`. */
+  flushSteps(database: number): number {
+    const locks = database === 0 ? 2 * (this.view.lockCount ?? 0) + this.effects.length / 8 : 0;
+    return this.#written.size + locks;
+  }
+
+  /** The stored locks that have been written, and are still locks: they only got a new TTL. */
+  #retimedLocks(): ReadonlySet<Bytes> {
+    const isRetiming = ({ first, kind }: NewEffect): boolean =>
+      kind === EffectKind.EXPIRE && first > 0;
+    const retimed = this.effects.filter(isRetiming).map(({ strings }) => strings.key);
+    const locks = new Set(retimed.filter((key) => this.view.keptLocks?.().has(key)));
+    for (const effect of locks.size > 0 ? this.effects : []) {
+      const { argument, key } = effect.strings;
+      if (!isRetiming(effect)) locks.delete(effect.kind === EffectKind.COPY ? argument : key);
+    }
+    return locks;
   }
 
   /** Whether a flush, in the store or buffered, has deleted keys whose memory is not free yet. */
@@ -311,7 +333,9 @@ export class Overlay {
   }
 
   size(database: number): number {
-    const stored = this.#isFlushed(database) ? 0 : this.view.size(database);
+    const stored = this.#isFlushed(database)
+      ? this.#leftIn(database).size
+      : this.view.size(database);
     if (this.#written.size === 0) return stored;
     if (this.#addedKeys === undefined) {
       const added = new Int32Array(IDEMPOTENCY_DATABASE + 1);
@@ -337,7 +361,7 @@ export class Overlay {
     value: StoredValue | null,
   ): void {
     const database = databaseOf(key);
-    const isStored = previous === undefined && !this.#isFlushed(database);
+    const isStored = previous === undefined && !this.#hides(key);
     const before = isStored ? this.view.lookup(key, false) : previous;
     added[database]! += (value ? 1 : 0) - (before ? 1 : 0);
   }
@@ -347,9 +371,8 @@ export class Overlay {
    * `shard` may end after they are stored, so it gets each with the page where it will be.
    */
   scan(database: number, cursor: number, count: number, prefix: Bytes, shard?: ShardView): KeyPage {
-    const isFlushed = this.#isFlushed(database);
-    const page = isFlushed
-      ? { keys: [], cursor: 0 }
+    const page = this.#isFlushed(database)
+      ? { keys: [...this.#leftIn(database)], cursor: 0 }
       : (shard ?? this.view).scan(database, cursor, count, prefix);
     const hidesTags = this.#invalidTags !== undefined;
     if (this.#written.size === 0 && !hidesTags) return page;
@@ -360,7 +383,7 @@ export class Overlay {
     for (const [key, value] of this.#written) {
       if (value === null || databaseOf(key) !== database || shard?.owns(key) === false) continue;
       if (shard !== undefined && !this.#isInPage(key, cursor, page.cursor)) continue;
-      if (isFlushed || this.view.lookup(key, false) === undefined) keys.push(key);
+      if (this.#hides(key) || this.view.lookup(key, false) === undefined) keys.push(key);
     }
     return { keys, cursor: page.cursor };
   }
@@ -455,6 +478,17 @@ export class Overlay {
       visit(key, before ?? undefined, this.#written.get(key) ?? undefined);
     }
     return tagBytes;
+  }
+
+  /** Whether a buffered flush has deleted what the store has under the key. */
+  #hides(key: Bytes): boolean {
+    const database = databaseOf(key);
+    return this.#isFlushed(database) && !this.#leftIn(database).has(key);
+  }
+
+  /** The stored keys that the buffered flushes of the database have left. */
+  #leftIn(database: number): ReadonlySet<Bytes> {
+    return (leavesLocks(this.#flushed, database) && this.view.keptLocks?.()) || noKeys;
   }
 
   #isFlushed(database: number): boolean {

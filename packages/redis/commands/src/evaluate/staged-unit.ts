@@ -17,6 +17,7 @@ import {
   idempotencyCharge,
   isIdempotencyRecord,
   isQuietEffect,
+  KEEPS_LOCKS,
   keyOfStored,
   librariesOfEffect,
   OK_REPLY,
@@ -82,7 +83,7 @@ export function replay(
     const key = binaryOf(effect.bytes, effect.keyStart, effect.keyEnd);
     const argument = binaryOf(effect.bytes, effect.argumentStart, effect.argumentEnd);
     user.charge(STEPS_PER_EDIT + (effect.valueEnd - effect.keyStart) / BYTES_PER_STEP);
-    if (effect.kind === EffectKind.FLUSH) user.charge(overlay.writtenCount);
+    if (effect.kind === EffectKind.FLUSH) user.charge(overlay.flushSteps(effect.first));
     else if (effect.kind !== EffectKind.LIBRARIES) written.add(key);
     if (effect.kind === EffectKind.COPY) written.add(argument);
     if (changesValue(effect)) loads?.written(effect.kind === EffectKind.COPY ? argument : key);
@@ -171,7 +172,7 @@ function repeat(
       break;
     }
     case EffectKind.FLUSH:
-      overlay.flush(first);
+      overlay.flush(first, second === KEEPS_LOCKS);
       break;
     case EffectKind.LIBRARIES: {
       // A later change in the same round must build on the table that the store will adopt.

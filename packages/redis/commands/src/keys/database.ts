@@ -74,7 +74,7 @@ export const databaseCommands: readonly Command[] = [
   {
     name: 'flushdb',
     group: 'server',
-    summary: 'Deletes all keys of the database.',
+    summary: 'Deletes all keys of the database, except locks and registrations.',
     syntax: '[ASYNC | SYNC]',
     arity: -1,
     access: 'write',
@@ -91,7 +91,7 @@ export const databaseCommands: readonly Command[] = [
   {
     name: 'flushall',
     group: 'server',
-    summary: 'Deletes all keys of all databases.',
+    summary: 'Deletes all keys of all databases, except locks and registrations.',
     syntax: '[ASYNC | SYNC]',
     arity: -1,
     access: 'write',

@@ -14,6 +14,7 @@ import {
   EffectKind,
   type EffectList,
   isCoordinated,
+  KEEPS_LOCKS,
   type KeySpan,
   type KeyView,
   murmur3,
@@ -221,13 +222,18 @@ export class ReplicaCommands {
   /** Reports the flushes among a client's changes, for the log. */
   noteFlushes(origin: Origin, changes: readonly EffectList[]): void {
     let databases: number[] | undefined;
+    let keepsLocks = false;
     for (const effects of changes) {
       for (const effect of effects) {
         if (effect.kind !== EffectKind.FLUSH || databases?.includes(effect.first)) continue;
         databases = [...(databases ?? []), effect.first];
+        keepsLocks ||= effect.second === KEEPS_LOCKS;
       }
     }
-    if (databases) this.#context.activity?.flushing(origin, this.#replica.group, databases);
+    if (databases === undefined) return;
+    const { group, store } = this.#replica;
+    const keptLocks = (keepsLocks && store.keyView(0).keptLocks?.().size) || 0;
+    this.#context.activity?.flushing(origin, group, databases, keptLocks);
   }
 
   ownsKey(key: Bytes | undefined, database: number): boolean {

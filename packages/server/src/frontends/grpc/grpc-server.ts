@@ -156,7 +156,8 @@ export class GrpcServer {
       },
     );
     addDataServices({ limits, unary, commands });
-    new LockService({ dispatcher, unary, watches, principalOf }).addToServer(this.#server);
+    const isTls = options.tls !== undefined;
+    new LockService({ dispatcher, unary, watches, principalOf, isTls }).addToServer(this.#server);
     const streams = { watches: topology, backups };
     const cluster = { dispatcher, unary, ...streams, configuration, version, principalOf };
     const { relay, overview } = options;

@@ -50,7 +50,11 @@ export function addScanRoute(scope: FastifyInstance, { served }: RouteParts): vo
     const [settled] = await call.run([clearOf(prefix, all, Buffer.from(next, 'base64url'))]);
     const page = decodeClearPage(readOf(settled).result.value);
     reply.header('cashe-outcome', 'committed');
-    return { removed: page.removed, next: page.next && viewOf(page.next).toString('base64url') };
+    return {
+      removed: page.removed,
+      kept_locks: page.keptLocks || undefined,
+      next: page.next && viewOf(page.next).toString('base64url'),
+    };
   });
   scope.delete('/keys', { schema: clearSchema }, clear);
 }
@@ -104,6 +108,7 @@ const clearSchema = {
       objectOf(
         {
           removed: { type: 'integer' },
+          kept_locks: { type: 'integer', description: 'The locks that were left, if any.' },
           next: { ...text, description: 'Pass this to the next request; absent when finished.' },
         },
         ['removed'],

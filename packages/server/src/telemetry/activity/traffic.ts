@@ -84,9 +84,19 @@ export class Traffic implements ActivityObserver {
       this.slowBatches.add(ops, ms, principal, this.#ports.wallMs());
   }
 
-  flushing({ address, principal, via }: Origin, group: number, databases: readonly number[]): void {
+  flushing(
+    { address, principal, via }: Origin,
+    group: number,
+    databases: readonly number[],
+    keptLocks: number,
+  ): void {
     const sender = { ...(address && { source: address }), ...(via && { via }) };
-    this.#ports.flushes.add('flushed', principal, { ...sender, group, databases });
+    this.#ports.flushes.add('flushed', principal, {
+      ...sender,
+      group,
+      databases,
+      ...(keptLocks > 0 && { keptLocks }),
+    });
   }
 
   looked(found: boolean, key: Bytes): void {

@@ -9,7 +9,8 @@ import {
   type RenewResponse,
 } from '@cashe/proto';
 import { type CallOptions, credentials, type Metadata, status } from '@grpc/grpc-js';
-import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
+import { Store } from '../../../../core/store/src/store.js';
 import type { RunningNode } from '../../../src/index.js';
 import { everything, grants, Place } from '../../support/access-node.js';
 import { ApiFixture, failure, Messages, responseOf, until } from '../../support/api-fixture.js';
@@ -45,6 +46,8 @@ function locksAt({ clientAddress }: { clientAddress: string }, principal?: strin
       responseOf<AcquireResponse>((done) =>
         stub.acquire({ claim, waitMs }, metadata, options, done),
       ),
+    register: (claim: LockClaim) =>
+      responseOf<AcquireResponse>((done) => stub.register({ claim, waitMs: 0 }, metadata, done)),
     renew: (claim: LockClaim, token: number) =>
       responseOf<RenewResponse>((done) => stub.renew({ claim, token }, metadata, done)),
     release: (claim: LockClaim, token: number) =>
@@ -114,6 +117,41 @@ it('takes another owner, TTL or principal for another contender', async () => {
   expect(await other.holder(claim.key)).toBeUndefined();
 });
 
+it('registers a value for one owner, whose copies get the same token', async () => {
+  const claim = { ...claimOf('registered', 'a'), name: '', value: Buffer.from('address') };
+  const [{ token }, copy] = await Promise.all([one.register(claim), other.register(claim)]);
+  expect([copy.token, await sdk.get(claim.key)]).toEqual([token, 'address']);
+  for (const rival of [{ owner: 'b' }, { value: Buffer.from('') }]) {
+    await expect(other.register({ ...claim, ...rival })).rejects.toMatchObject(held);
+    await expect(other.renew({ ...claim, ...rival }, token)).rejects.toMatchObject(lost);
+    await other.release({ ...claim, ...rival }, 0);
+  }
+  const invalid = { code: status.INVALID_ARGUMENT };
+  await expect(one.acquire(claim)).rejects.toMatchObject(invalid);
+  for (const wrong of [{ value: undefined }, { name: 'a' }, { value: Buffer.alloc(65_537) }]) {
+    await expect(one.register({ ...claim, ...wrong })).rejects.toMatchObject(invalid);
+  }
+  const cleared = await sdk.grpc.kv.clear({ prefix: claim.key });
+  expect(cleared).toMatchObject({ removed: 0, keptLocks: 1 });
+  await other.renew(claim, token);
+  await one.release(claim, 0);
+  expect(await sdk.has(claim.key)).toBe(false);
+});
+
+it('takes and releases a free lock with one revision each, and no read', async () => {
+  const read = jest.spyOn(Store.prototype, 'read');
+  const claim = claimOf('free', 'a');
+  const { revision } = await sdk.set('before', '');
+  await one.release(claim, (await one.acquire(claim)).token);
+  await sdk.grpc.locks.release({ claim, token: (await sdk.grpc.locks.acquire({ claim })).token });
+  await (await sdk.lock(claim.key)).release();
+  expect(read.mock.calls.filter(([op]) => op.key === claim.key)).toEqual([]);
+  expect((await sdk.set('after', '')).revision).toBe(revision + 7);
+  await one.holder(claim.key);
+  expect(read.mock.calls.filter(([op]) => op.key === claim.key)).toHaveLength(1);
+  read.mockRestore();
+});
+
 it('ignores late copies of calls from an earlier acquisition', async () => {
   const claim = claimOf('late', 'a');
   const first = await one.acquire(claim);
@@ -147,7 +185,7 @@ it('shares elections with the SDK, and reports only changes of the leader', asyn
   }
 });
 
-it('keeps a renewed lock in a full cache, and loses it to a flush', async () => {
+it('keeps a renewed lock in a full or cleared cache, and loses it to a delete', async () => {
   const claim = claimOf('full', 'a');
   const { token } = await one.acquire(claim);
   await one.renew(claim, token);
@@ -155,6 +193,8 @@ it('keeps a renewed lock in a full cache, and loses it to a flush', async () => 
   expect(await sdk.has('filler0')).toBe(false);
   await one.renew(claim, token);
   await sdk.clear({ all: true });
+  await one.renew(claim, token);
+  await sdk.delete(claim.key);
   await expect(one.renew(claim, token)).rejects.toMatchObject(lost);
 });
 

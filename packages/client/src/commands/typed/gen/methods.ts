@@ -505,14 +505,14 @@ export interface CommandMethods<V, R, K extends keyof Results<unknown> = 'run'> 
    */
   dbsize(): Results<number>[K];
   /**
-   * Deletes all keys of the database.
+   * Deletes all keys of the database, except locks and registrations.
    *
    * `FLUSHDB [ASYNC | SYNC]`
    */
   flushdb(...rest: CommandArgument[]): Results<string>[K];
   flushdb(options: FlushdbOptions): Results<string>[K];
   /**
-   * Deletes all keys of all databases.
+   * Deletes all keys of all databases, except locks and registrations.
    *
    * `FLUSHALL [ASYNC | SYNC]`
    */

@@ -401,6 +401,7 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
   const slots$: number[] = [];
   let keyEpoch$: number | undefined;
   let keyLayout$: string | undefined;
+  const keptLocks$: string[] = [];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -418,6 +419,9 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
       case 178:
         keyLayout$ = reader.string();
         break;
+      case 186:
+        keptLocks$.push(reader.string());
+        break;
       default:
         reader.skip(tag);
     }
@@ -429,6 +433,7 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
   if (slots$.length > 0) message.slots = slots$;
   if (keyEpoch$) message.keyEpoch = keyEpoch$;
   if (keyLayout$) message.keyLayout = keyLayout$;
+  if (keptLocks$.length > 0) message.keptLocks = keptLocks$;
   return message;
 }
 
@@ -450,6 +455,11 @@ export function writeScanPage(writer: WireWriter, message: ScanPageInput): void 
   }
   if (message.keyLayout !== undefined) {
     writer.string(22, message.keyLayout);
+  }
+  if (message.keptLocks !== undefined) {
+    for (const item of message.keptLocks) {
+      writer.stringAlways(23, item);
+    }
   }
 }
 
@@ -652,6 +662,9 @@ export function writeKeyCondition(writer: WireWriter, message: KeyConditionInput
   }
   if (message.value !== undefined) {
     writer.bytesAlways(5, message.value);
+  }
+  if (message.tag !== undefined) {
+    writer.stringAlways(6, message.tag);
   }
 }
 
@@ -1119,6 +1132,7 @@ interface ScanPage {
   slots?: number[];
   keyEpoch?: number;
   keyLayout?: string;
+  keptLocks?: string[];
 }
 
 interface ScannedKey {
@@ -1137,6 +1151,7 @@ interface ScanPageInput {
   readonly slots?: readonly number[] | undefined;
   readonly keyEpoch?: number | undefined;
   readonly keyLayout?: string | undefined;
+  readonly keptLocks?: readonly string[] | undefined;
 }
 
 function writeScannedKey(writer: WireWriter, message: ScannedKeyInput): void {
@@ -1448,6 +1463,7 @@ interface KeyConditionInput {
   readonly revision?: number | undefined;
   readonly version?: number | undefined;
   readonly value?: Uint8Array | undefined;
+  readonly tag?: string | undefined;
 }
 
 interface WatchPositionInput {

@@ -901,6 +901,7 @@ function readKeyCondition(reader: WireReader, earlier?: KeyCondition): KeyCondit
   let revision$: number | undefined = earlier?.revision;
   let version$: number | undefined = earlier?.version;
   let value$: Uint8Array | undefined = earlier?.value;
+  let tag$: string | undefined = earlier?.tag;
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -918,6 +919,9 @@ function readKeyCondition(reader: WireReader, earlier?: KeyCondition): KeyCondit
       case 42:
         value$ = reader.view();
         break;
+      case 50:
+        tag$ = reader.string();
+        break;
       default:
         reader.skip(tag);
     }
@@ -929,6 +933,7 @@ function readKeyCondition(reader: WireReader, earlier?: KeyCondition): KeyCondit
     revision: revision$,
     version: version$,
     value: value$,
+    tag: tag$,
   };
 }
 
@@ -944,6 +949,7 @@ interface KeyCondition {
   readonly revision: number | undefined;
   readonly version: number | undefined;
   readonly value: Uint8Array | undefined;
+  readonly tag: string | undefined;
 }
 
 function readLockClaim(reader: WireReader, earlier?: LockClaim): LockClaim {

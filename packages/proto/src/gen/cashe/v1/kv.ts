@@ -887,7 +887,11 @@ export interface KeyCondition {
     | number
     | undefined;
   /** The key's value. */
-  value?: Uint8Array | undefined;
+  value?:
+    | Uint8Array
+    | undefined;
+  /** One of the key's tags, by which a registration knows its owner. Needs log format 26. */
+  tag?: string | undefined;
 }
 
 /** TransactionResponse reports which list of ops ran, and their results. */
@@ -1101,7 +1105,11 @@ export interface ScanResponse {
     | number
     | undefined;
   /** With `slots`, in the page of a clear: the key groups, in an internal format. */
-  keyLayout?: string | undefined;
+  keyLayout?:
+    | string
+    | undefined;
+  /** In the page of a clear: the locks in its range, which are not among `keys`. */
+  keptLocks: string[];
 }
 
 /** CountRequest selects the keys to count. */
@@ -1133,7 +1141,7 @@ export interface ClearResponse {
   next?:
     | Uint8Array
     | undefined;
-  /** Number of locks, elections and registrations with the prefix, which a clear does not remove. */
+  /** Number of locks, elections and registrations with the prefix, which a clear leaves. */
   keptLocks: number;
 }
 
@@ -4504,7 +4512,7 @@ export const Tags: MessageFns<Tags> = {
 };
 
 function createBaseKeyCondition(): KeyCondition {
-  return { key: "", exists: undefined, revision: undefined, version: undefined, value: undefined };
+  return { key: "", exists: undefined, revision: undefined, version: undefined, value: undefined, tag: undefined };
 }
 
 export const KeyCondition: MessageFns<KeyCondition> = {
@@ -4523,6 +4531,9 @@ export const KeyCondition: MessageFns<KeyCondition> = {
     }
     if (message.value !== undefined) {
       writer.uint32(42).bytes(message.value);
+    }
+    if (message.tag !== undefined) {
+      writer.uint32(50).string(message.tag);
     }
     return writer;
   },
@@ -4580,6 +4591,14 @@ export const KeyCondition: MessageFns<KeyCondition> = {
             message.value = reader.bytes();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.tag = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -4599,6 +4618,7 @@ export const KeyCondition: MessageFns<KeyCondition> = {
       revision: isSet(object.revision) ? globalThis.Number(object.revision) : undefined,
       version: isSet(object.version) ? globalThis.Number(object.version) : undefined,
       value: isSet(object.value) ? bytesFromBase64(object.value) : undefined,
+      tag: isSet(object.tag) ? globalThis.String(object.tag) : undefined,
     };
   },
 
@@ -4619,6 +4639,9 @@ export const KeyCondition: MessageFns<KeyCondition> = {
     if (message.value !== undefined) {
       obj.value = base64FromBytes(message.value);
     }
+    if (message.tag !== undefined) {
+      obj.tag = message.tag;
+    }
     return obj;
   },
 
@@ -4632,6 +4655,7 @@ export const KeyCondition: MessageFns<KeyCondition> = {
     message.revision = object.revision ?? undefined;
     message.version = object.version ?? undefined;
     message.value = object.value ?? undefined;
+    message.tag = object.tag ?? undefined;
     return message;
   },
 };
@@ -6348,7 +6372,7 @@ export const ScanRange: MessageFns<ScanRange> = {
 };
 
 function createBaseScanResponse(): ScanResponse {
-  return { keys: [], cursor: undefined, slots: [], keyEpoch: undefined, keyLayout: undefined };
+  return { keys: [], cursor: undefined, slots: [], keyEpoch: undefined, keyLayout: undefined, keptLocks: [] };
 }
 
 export const ScanResponse: MessageFns<ScanResponse> = {
@@ -6371,6 +6395,9 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     }
     if (message.keyLayout !== undefined) {
       writer.uint32(178).string(message.keyLayout);
+    }
+    for (const v of message.keptLocks) {
+      writer.uint32(186).string(v!);
     }
     return writer;
   },
@@ -6438,6 +6465,14 @@ export const ScanResponse: MessageFns<ScanResponse> = {
             message.keyLayout = reader.string();
             continue;
           }
+          case 23: {
+            if (tag !== 186) {
+              break;
+            }
+
+            message.keptLocks.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6465,6 +6500,11 @@ export const ScanResponse: MessageFns<ScanResponse> = {
         : isSet(object.key_layout)
         ? globalThis.String(object.key_layout)
         : undefined,
+      keptLocks: globalThis.Array.isArray(object?.keptLocks)
+        ? object.keptLocks.map((e: any) => globalThis.String(e))
+        : globalThis.Array.isArray(object?.kept_locks)
+        ? object.kept_locks.map((e: any) => globalThis.String(e))
+        : [],
     };
   },
 
@@ -6485,6 +6525,9 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     if (message.keyLayout !== undefined) {
       obj.keyLayout = message.keyLayout;
     }
+    if (message.keptLocks?.length) {
+      obj.keptLocks = message.keptLocks;
+    }
     return obj;
   },
 
@@ -6498,6 +6541,7 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     message.slots = object.slots?.map((e) => e) || [];
     message.keyEpoch = object.keyEpoch ?? undefined;
     message.keyLayout = object.keyLayout ?? undefined;
+    message.keptLocks = object.keptLocks?.map((e) => e) || [];
     return message;
   },
 };

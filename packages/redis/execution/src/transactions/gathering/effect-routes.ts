@@ -79,7 +79,8 @@ export class EffectRoutes {
       if (isShardWide(effect)) {
         for (const group of flushed?.keys() ?? groups) {
           // An effect can be encoded only once.
-          const copy = new NewEffect(effect.kind, '', '', effect.strings.value, effect.first, 0);
+          const { first, kind, second, strings } = effect;
+          const copy = new NewEffect(kind, '', '', strings.value, first, second);
           parts.set(group, [...(parts.get(group) ?? []), copy]);
         }
         continue;

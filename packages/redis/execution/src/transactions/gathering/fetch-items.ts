@@ -28,6 +28,7 @@ import type { LocalShard } from '../span-role.js';
  * | `seek`      | a run that starts at the element, or at the next one                        |
  * | `watch`     | 1 if the registration still holds                                           |
  * | `sizes`     | the number of keys in each database                                         |
+ * | `locks`     | the keys that a flush leaves                                                |
  * | `scan`      | each key between the two cursors, followed by its own cursor                |
  * | `page`      | the next cursor and the keys of the shard's own SCAN                        |
  * | `epoch`     | the shard's key epoch                                                       |
@@ -39,7 +40,7 @@ export type FetchItem =
   | readonly ['bytes' | 'range', key: Bytes, start: number, end: number]
   | readonly ['seek', key: Bytes, element: Bytes]
   | readonly ['watch', key: Bytes, stamp: Bytes]
-  | readonly ['sizes' | 'epoch']
+  | readonly ['sizes' | 'locks' | 'epoch']
   | readonly ['page', database: number, cursor: number, count: number]
   | readonly ['scan', prefix: Bytes, database: number, start: number, end: number]
   | readonly ['libraries', version: number]
@@ -96,6 +97,7 @@ export function sizeOf(reply: Reply): number {
 function serveItem(kind: Bytes, [first, ...rest]: Reply[], shard: FrozenShard): Reply {
   const { view } = shard;
   if (kind === 'sizes') return Array.from({ length: DATABASE_COUNT }, (_, at) => view.size(at));
+  if (kind === 'locks') return [...(view.keptLocks?.() ?? [])];
   if (kind === 'epoch') return shard.keyEpoch;
   if (kind === 'page') {
     const [database, count] = [countOf(first), countOf(rest[1])];

@@ -8,6 +8,8 @@ interface ShardPorts extends Required<Pick<ShardView, 'flush' | 'owns' | 'size'>
   readonly fetches: Fetches;
   /** This node's replica, if the current pass reads it. */
   local(): KeyView | undefined;
+  /** The keys that the earlier units' flushes have left, or undefined if there were none. */
+  left(database: number): ReadonlySet<Bytes> | undefined;
   /** Keeps the current unit out of the span. */
   block(): void;
 }
@@ -45,8 +47,8 @@ export class FetchedShard implements ShardView {
     return this.#ports.size(database);
   }
 
-  flush(database: number): void {
-    this.#ports.flush(database);
+  flush(flushBits: number): void {
+    this.#ports.flush(flushBits);
   }
 
   /** Listing a large shard must not hold the others, so the driver does that. */
@@ -59,6 +61,8 @@ export class FetchedShard implements ShardView {
 
   scan(database: number, cursor: number, count: number, prefix: Bytes): KeyPage {
     if (this.size(database) === 0) return emptyPage;
+    const left = this.#ports.left(database);
+    if (left !== undefined) return { keys: [...left], cursor: 0 };
     const name = `${database} ${cursor} ${count}`;
     const page =
       this.#ports.local()?.scan(database, cursor, count, prefix) ?? this.#pages.get(name);

@@ -21,7 +21,7 @@ import {
   textOfBinary,
   valueTypes,
 } from '@cashe/codec';
-import type { WatchState } from '@cashe/commands';
+import { leavesLocks, type WatchState } from '@cashe/commands';
 import { ANY_SLOT, type SlotOwners } from '../division.js';
 import { bytesOf, countOf, listOf, malformed } from '../message-fields.js';
 import type { LocalShard, SpanCallbacks } from '../span-role.js';
@@ -45,7 +45,7 @@ export class Footprint {
   readonly named: Set<Bytes> = new Set();
   /** It needs a shard that is down, or a slot that no shard serves at the moment. */
   isBlocked = false;
-  /** By shard, a bit for each database that it flushes. */
+  /** By shard, the `flushBits` of its flushes. */
   flushed: Map<number, number> | undefined;
 }
 
@@ -70,6 +70,7 @@ export interface ViewPorts extends Pick<SpanCallbacks, 'localReplica'> {
 }
 
 const ADVISED_KEYS_MAX = 128;
+const noKeys: ReadonlySet<Bytes> = new Set();
 
 export class FetchedView implements KeyView {
   readonly nowMs: number;
@@ -97,6 +98,9 @@ export class FetchedView implements KeyView {
   readonly #refused = new Set<string>();
   readonly #watches = new Map<string, WatchState>();
   readonly #sizes = new Map<number, readonly number[]>();
+  readonly #locks = new Map<number, ReadonlySet<Bytes>>();
+  /** The result of `keptLocks` until the next flush or pass. */
+  #allLocks: ReadonlySet<Bytes> | undefined;
   /** The shards that together own all slots, once that is known. */
   #allGroups: readonly number[] | undefined;
   #librariesGroup: number | undefined;
@@ -117,6 +121,7 @@ export class FetchedView implements KeyView {
     this.clock = clock;
     this.#localShards.clear();
     this.#routes.clear();
+    this.#allLocks = undefined;
     for (const [group, state] of this.#fetches.frozen) {
       this.#localShards.set(group, this.#ports.localReplica(group)?.shardAt(state));
     }
@@ -124,6 +129,7 @@ export class FetchedView implements KeyView {
 
   /** Hides the keys that the current unit has flushed, until `endPass`. */
   keepFlushes(): void {
+    if (this.footprint.flushed !== undefined) this.#allLocks = undefined;
     for (const [group, databases] of this.footprint.flushed ?? []) {
       this.#flushed.set(group, (this.#flushed.get(group) ?? 0) | databases);
     }
@@ -159,10 +165,11 @@ export class FetchedView implements KeyView {
       local: () => this.#localShards.get(group)?.view,
       owns: (key) => this.#ownerOf(key) === group,
       size: (database) => this.#sizeOf(group, database),
-      flush: (database) => {
+      left: (database) => this.#leftIn(group, database),
+      flush: (bits) => {
         this.footprint.flushed ??= new Map();
         const { flushed } = this.footprint;
-        flushed.set(group, (flushed.get(group) ?? 0) | (1 << database));
+        flushed.set(group, (flushed.get(group) ?? 0) | bits);
       },
       block: () => {
         this.footprint.isBlocked = true;
@@ -182,7 +189,30 @@ export class FetchedView implements KeyView {
   }
 
   #sizeOf(group: number, database: number): number {
-    return this.#isFlushed(group, database) ? 0 : (this.#sizes.get(group)?.[database] ?? 0);
+    return this.#leftIn(group, database)?.size ?? this.#sizes.get(group)?.[database] ?? 0;
+  }
+
+  /** The keys that the earlier units' flushes have left, or undefined if there were none. */
+  #leftIn(group: number, database: number): ReadonlySet<Bytes> | undefined {
+    if (!this.#isFlushed(group, database)) return undefined;
+    return leavesLocks(this.#flushed.get(group)!, database) ? this.#locksOf(group) : noKeys;
+  }
+
+  #locksOf(group: number): ReadonlySet<Bytes> {
+    const known = this.#localShards.get(group)?.view.keptLocks?.() ?? this.#locks.get(group);
+    if (known !== undefined) return known;
+    this.#fetches.want(group, ['locks'], 0, (result) => {
+      this.#locks.set(group, new Set(listOf(result).map(bytesOf)));
+    });
+    return noKeys;
+  }
+
+  keptLocks(): ReadonlySet<Bytes> {
+    const groups = this.#useAll();
+    this.#allLocks ??= new Set(
+      groups.flatMap((group) => [...(this.#leftIn(group, 0) ?? this.#locksOf(group))]),
+    );
+    return this.#allLocks;
   }
 
   /** Returns the shard that has served the key, or undefined if none has yet. */
@@ -200,8 +230,8 @@ export class FetchedView implements KeyView {
   lookup(key: Bytes): StoredValue | undefined {
     const { clockLeadMs = 0, group = 0, ttlMs = 0, value } = this.#find(key) ?? {};
     if (value === undefined) return undefined;
-    if (this.#isFlushed(group, databaseOfStored(key)) && !isIdempotencyRecord(key))
-      return undefined;
+    const left = isIdempotencyRecord(key) ? undefined : this.#leftIn(group, databaseOfStored(key));
+    if (left?.has(key) === false) return undefined;
     const leftMs = Math.max(1, ttlMs - this.clock.lagOf(group, 'key'));
     const expireAtMs = ttlMs === 0 ? 0 : this.nowMs + leftMs;
     return new PassValue(value, expireAtMs, clockLeadMs + this.clock.lagOf(group, 'field'));
@@ -227,8 +257,14 @@ export class FetchedView implements KeyView {
   }
 
   scan(database: number, cursor: number, count: number, prefix: Bytes = ''): KeyPage {
-    const groups = this.#useAll().filter((group) => !this.#isFlushed(group, database));
-    return this.#scans.scan({ groups, size: this.size(database) }, database, cursor, count, prefix);
+    const all = this.#useAll();
+    const groups = all.filter((group) => !this.#isFlushed(group, database));
+    const size = groups.reduce((sum, group) => sum + this.#sizeOf(group, database), 0);
+    const page = this.#scans.scan({ groups, size }, database, cursor, count, prefix);
+    const isInPage = (key: Bytes): boolean =>
+      this.cursorOf(key) >= cursor && (page.cursor === 0 || this.cursorOf(key) < page.cursor);
+    const left = all.flatMap((group) => [...(this.#leftIn(group, database) ?? [])]);
+    return { keys: [...page.keys, ...left.filter(isInPage)], cursor: page.cursor };
   }
 
   cursorOf(key: Bytes): number {

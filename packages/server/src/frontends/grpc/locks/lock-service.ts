@@ -1,6 +1,7 @@
 /** The gRPC Locks service. */
 
 import type { Origin } from '@cashe/codec';
+import { AccessChecks } from '@cashe/codec';
 import { followHolder, type HolderState } from '@cashe/engine/api';
 import {
   acquireLock,
@@ -13,6 +14,7 @@ import {
   holderResponse,
   type LockCall,
   readHolder,
+  registerKey,
   releaseLock,
   renewLock,
   requireLockKey,
@@ -44,6 +46,7 @@ import { LockWaits } from './waits.js';
 
 const definition = {
   acquire: receiving(LocksService.acquire, decodeAcquireRequest),
+  register: receiving(LocksService.register, decodeAcquireRequest),
   renew: receiving(LocksService.renew, decodeRenewRequest),
   release: receiving(LocksService.release, decodeRenewRequest),
   getHolder: receiving(LocksService.getHolder, decodeGetHolderRequest),
@@ -58,20 +61,24 @@ interface LockServiceOptions {
   /** Observers count as watches. */
   readonly watches: StreamGuard;
   readonly principalOf: PrincipalOf;
+  readonly isTls: boolean;
 }
 
 export class LockService {
   readonly #options: LockServiceOptions;
   readonly #waits: LockWaits;
+  readonly #checks: AccessChecks;
 
   constructor(options: LockServiceOptions) {
     this.#options = options;
+    this.#checks = new AccessChecks(options.isTls);
     this.#waits = new LockWaits(options.dispatcher);
   }
 
   addToServer(server: Server): void {
     const { dispatcher, unary } = this.#options;
-    unary.add(definition.acquire, 'locks.acquire', retryable(this.#acquire));
+    unary.add(definition.acquire, 'locks.acquire', retryable(this.#taking(acquireLock)));
+    unary.add(definition.register, 'locks.register', retryable(this.#taking(registerKey)));
     unary.add(definition.renew, 'locks.renew', retryable(renew));
     unary.add(definition.release, 'locks.release', retryable(release));
     unary.add(definition.getHolder, 'locks.getHolder', holder);
@@ -86,15 +93,25 @@ export class LockService {
     });
   }
 
-  readonly #acquire: UnaryHandler<AcquireRequest, AcquireResponse> = async (request, call) => {
-    const { origin } = call;
-    const signal = call.abortSignal();
-    const { run, remainingMs } = call.inSteps(request.waitMs);
-    const waitMs = Math.min(request.waitMs, waitMsWithin(remainingMs));
-    return acquireLock(request, lockCallOf(origin, run), (key, attempt) =>
-      this.#waits.contend({ origin, key, waitMs, signal }, attempt),
+  #taking(take: typeof acquireLock): UnaryHandler<AcquireRequest, AcquireResponse> {
+    return async (request, call) => {
+      const { origin } = call;
+      const signal = call.abortSignal();
+      const { run, remainingMs } = call.inSteps(request.waitMs);
+      const waitMs = Math.min(request.waitMs, waitMsWithin(remainingMs));
+      const mayRead = (key: string): boolean => this.#mayRead(origin, key);
+      return take(request, { ...lockCallOf(origin, run), mayRead }, (key, attempt) =>
+        this.#waits.contend({ origin, key, waitMs, signal }, attempt),
+      );
+    };
+  }
+
+  #mayRead({ principal }: Origin, key: string): boolean {
+    const policy = this.#options.dispatcher.calls.access();
+    return (
+      policy !== undefined && this.#checks.permissionsOf(policy, principal).allows('read', key)
     );
-  };
+  }
 
   async #observe(call: ObserveCall): Promise<void> {
     const { dispatcher, principalOf, watches } = this.#options;

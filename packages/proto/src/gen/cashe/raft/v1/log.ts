@@ -623,6 +623,8 @@ export interface MovedKey {
   tags: string[];
   /** The key is a lock (format 15). */
   lock: boolean;
+  /** With `lock`: a Redis command has only implied it, so a flush removes it (format 26). */
+  isImplied: boolean;
   /**
    * 0 string, 1 hash, 2 set, 3 sorted set, 4 list, 5 stream. A collection's value is a run of packed
    * elements (format 16).
@@ -5470,6 +5472,7 @@ function createBaseMovedKey(): MovedKey {
     expireAtMs: 0,
     tags: [],
     lock: false,
+    isImplied: false,
     type: 0,
     isEdit: false,
     deleted: [],
@@ -5501,6 +5504,9 @@ export const MovedKey: MessageFns<MovedKey> = {
     }
     if (message.lock !== false) {
       writer.uint32(64).bool(message.lock);
+    }
+    if (message.isImplied !== false) {
+      writer.uint32(96).bool(message.isImplied);
     }
     if (message.type !== 0) {
       writer.uint32(72).uint32(message.type);
@@ -5595,6 +5601,14 @@ export const MovedKey: MessageFns<MovedKey> = {
             message.lock = reader.bool();
             continue;
           }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.isImplied = reader.bool();
+            continue;
+          }
           case 9: {
             if (tag !== 72) {
               break;
@@ -5659,6 +5673,11 @@ export const MovedKey: MessageFns<MovedKey> = {
         : 0,
       tags: globalThis.Array.isArray(object?.tags) ? object.tags.map((e: any) => globalThis.String(e)) : [],
       lock: isSet(object.lock) ? globalThis.Boolean(object.lock) : false,
+      isImplied: isSet(object.isImplied)
+        ? globalThis.Boolean(object.isImplied)
+        : isSet(object.is_implied)
+        ? globalThis.Boolean(object.is_implied)
+        : false,
       type: isSet(object.type) ? globalThis.Number(object.type) : 0,
       isEdit: isSet(object.isEdit)
         ? globalThis.Boolean(object.isEdit)
@@ -5697,6 +5716,9 @@ export const MovedKey: MessageFns<MovedKey> = {
     if (message.lock !== false) {
       obj.lock = message.lock;
     }
+    if (message.isImplied !== false) {
+      obj.isImplied = message.isImplied;
+    }
     if (message.type !== 0) {
       obj.type = Math.round(message.type);
     }
@@ -5722,6 +5744,7 @@ export const MovedKey: MessageFns<MovedKey> = {
     message.expireAtMs = object.expireAtMs ?? 0;
     message.tags = object.tags?.map((e) => e) || [];
     message.lock = object.lock ?? false;
+    message.isImplied = object.isImplied ?? false;
     message.type = object.type ?? 0;
     message.isEdit = object.isEdit ?? false;
     message.deleted = object.deleted?.map((e) => e) || [];
