@@ -180,6 +180,7 @@ const opValues = {
         keyEpoch: omittedIfZero,
         keyLayout: omittedIfZero,
         keptLocks: omittedIfZero,
+        functionTags: omittedIfZero,
       },
     },
     ScannedKey: { fields: { key: view, type: collectionType } },

@@ -27,6 +27,7 @@ export {
 } from './ops/cache-read.js';
 export type { ClearPage } from './ops/clear.js';
 export { COUNT_MAX, COUNT_MIN, type Count } from './ops/counter.js';
+export { allTagOf, isClearedFunction, isFunctionTag } from './ops/function-tags.js';
 export {
   decodeClearPage,
   decodeCountPage,

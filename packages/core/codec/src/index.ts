@@ -414,6 +414,7 @@ export {
   sumOfCounts,
 } from './ops/counter.js';
 export { DecodedOp } from './ops/decoded-op.js';
+export { isClearedFunction, isFunctionTag } from './ops/function-tags.js';
 export {
   decodeCacheRead,
   decodeClearPage,

@@ -42,6 +42,7 @@ it('serves hits without a request, and none after an invalidation of another cli
     () => other.invalidateTag(row.tagOf()),
     () => other.invalidateTags(['unused', row.tagOf()]),
     () => other.clear({ all: true }),
+    () => other.clear({ prefix: 'ro' }),
     () => row.invalidateAll(),
   ];
   for (const invalidate of ways) {

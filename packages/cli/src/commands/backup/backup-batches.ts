@@ -1,5 +1,12 @@
 /** Validates a backup file, and divides the selected keys into batches. */
-import { type Bytes, binaryOf, binaryOfText, hasLoadMark, sourceIn } from '@cashe/codec';
+import {
+  type Bytes,
+  binaryOf,
+  binaryOfText,
+  hasLoadMark,
+  isFunctionTag,
+  sourceIn,
+} from '@cashe/codec';
 import { isStagingName } from '@cashe/migration/writing';
 import type { BackupEntries, BackupEntry, BackupPart, BackupStart } from '@cashe/proto';
 import { CommandError, exitCodes } from '../../program/exit-codes.js';
@@ -45,7 +52,7 @@ export function selectionOf(
 export function isCachedResult(saved: Saved): boolean {
   const tags = Array.isArray(saved.tags) ? saved.tags : (saved.tags?.names ?? []);
   if (hasLoadMark(tags)) return true;
-  return tags.some((tag) => tag.endsWith(':<all>') || sourceIn(tag) !== undefined);
+  return tags.some((tag) => isFunctionTag(tag) || sourceIn(tag) !== undefined);
 }
 
 export function nameOf({ key }: Saved): Bytes {

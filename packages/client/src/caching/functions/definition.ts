@@ -1,6 +1,6 @@
 /** One cached function: its options, the names of its keys and tags, and its stored form. */
 
-import { coarsenTags, nearRead, quoted, sourceIn, TAGS_MAX } from '@cashe/codec/api';
+import { allTagOf, coarsenTags, nearRead, quoted, sourceIn, TAGS_MAX } from '@cashe/codec/api';
 import { checkedOptions, invalid } from '@cashe/engine/api';
 import { textOf } from '../../calls/values.js';
 import { exactJsonCodec } from '../../keys/codecs/exact-json.js';
@@ -20,7 +20,7 @@ import { argumentKey, copyOfArgument } from './argument-key.js';
 import type { CachedFunctions } from './cached-functions.js';
 import type { CachedKeys } from './cached-keys.js';
 import { type FollowedLog, wildcardFor } from './change-logs.js';
-import { allTagOf, CallTags, withWiderTags } from './function-tags.js';
+import { CallTags, withWiderTags } from './function-tags.js';
 import { LogView } from './log-view.js';
 import { mapTestFor } from './mapped-calls.js';
 import { Payoff } from './payoff.js';

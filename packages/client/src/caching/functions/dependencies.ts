@@ -2,7 +2,15 @@
  * What one run of a cached function has used: tags, data sources, and the results of inner
  * functions. See docs/internals/caching.md#cached-functions.
  */
-import { coarsenTags, quoted, sourceIn, sourceTag, TAGS_MAX, tagsError } from '@cashe/codec/api';
+import {
+  coarsenTags,
+  isFunctionTag,
+  quoted,
+  sourceIn,
+  sourceTag,
+  TAGS_MAX,
+  tagsError,
+} from '@cashe/codec/api';
 import type { Result, SharedLoad } from '../loading/source.js';
 import {
   COLLECTED_TAGS_MAX,
@@ -16,6 +24,8 @@ import { isCopyTag } from './shard-copies.js';
 
 /** `explain` returns at most this many hints for a function. */
 const HINTS_MAX = 16;
+/** The tags of further inner functions may be replaced by wildcards. */
+const FUNCTION_TAGS_MAX = 64;
 
 /** The name of the runs of `getOrSet`'s loaders, which no cached function can have. */
 export const LOADER = '';
@@ -51,6 +61,7 @@ export class Dependencies {
   /** The inner result that limits the TTL. */
   firstToExpire: { readonly name: string; readonly graceMs: number } | undefined;
   #tags = new Set<string>();
+  readonly #functionTags = new Set<string>();
   #staleAtMs = Number.POSITIVE_INFINITY;
   #expiryMs = Number.POSITIVE_INFINITY;
 
@@ -71,11 +82,17 @@ export class Dependencies {
       const source = sourceIn(tag);
       if (source === STAMPED_SOURCE || isCopyTag(tag)) continue;
       if (source !== undefined) this.sources.add(source);
-      else for (const one of withWiderTags(tag)) this.#tags.add(one);
+      else for (const one of withWiderTags(tag)) this.#setFor(one).add(one);
       if (this.#tags.size > COLLECTED_TAGS_MAX) {
         this.#tags = new Set(coarsenTags(this.#tags, TAGS_MAX));
       }
     }
+  }
+
+  /** A clear finds outer results by the tags of their functions, so no wildcard replaces those. */
+  #setFor(tag: string): Set<string> {
+    const isKept = isFunctionTag(tag) && this.#functionTags.size < FUNCTION_TAGS_MAX;
+    return isKept ? this.#functionTags : this.#tags;
   }
 
   addLoggedTags(followed: FollowedLog, tags: Iterable<string>): void {
@@ -138,7 +155,7 @@ export class Dependencies {
   /** Returns the result's tags, coarsened here to fit: the load could drop the names of sources. */
   tags(named: readonly string[]): string[] {
     const sources = Array.from(this.sources, (source) => sourceTag(this.name, source));
-    const kept = [...named, ...sources];
+    const kept = [...new Set([...named, ...sources, ...this.#functionTags])];
     for (let countMax = TAGS_MAX - kept.length; ; countMax = Math.floor(countMax / 2)) {
       const all = [...new Set([...kept, ...coarsenTags(this.#tags, countMax)])];
       if (tagsError(all) === undefined) return all;
@@ -151,7 +168,7 @@ export class Dependencies {
   /** Whether the run has used anything that can be invalidated. */
   get hasAny(): boolean {
     return (
-      this.#tags.size > 0 ||
+      this.#tags.size + this.#functionTags.size > 0 ||
       !!this.logs?.stamping.stamps().some(({ stamp }) => stamp.tags.length > 0)
     );
   }

@@ -9,7 +9,7 @@
  * Ids arrive as numbers, strings or BigInts. So a result or an invalidation whose tag has `'9'` or
  * `9n` also gets that tag with `9`, and all three forms meet there.
  */
-import { wildcardsOf } from '@cashe/codec/api';
+import { allTagOf, wildcardsOf } from '@cashe/codec/api';
 import { argumentKey, numericKey, withoutUndefined, withPlainNumbers } from './argument-key.js';
 import { isMapped } from './mapped-calls.js';
 
@@ -17,10 +17,6 @@ import { isMapped } from './mapped-calls.js';
 const LEADING_MAX = 8;
 const CALL_TAG = /^(.+:[([])([^:]*)([)\]])$/s;
 const SYNTAX = /'[^']*'|[()[\],]/g;
-
-export function allTagOf(name: string): string {
-  return `${name}:<all>`;
-}
 
 /** Adds the tag's form with plain numbers, if it is a call's tag and that form differs. */
 export function withNumericTag(tag: string): string[] {

@@ -3,7 +3,13 @@
  * changes of its shard have been applied up to a sync that was sent after that time, or under
  * a lease. See docs/internals/caching.md#the-near-cache.
  */
-import { HIDDEN_TAG, NEAR_PREFIXES_MAX, type NearChange, wildcardsOf } from '@cashe/codec/api';
+import {
+  HIDDEN_TAG,
+  isClearedFunction,
+  NEAR_PREFIXES_MAX,
+  type NearChange,
+  wildcardsOf,
+} from '@cashe/codec/api';
 import { sleep, type Time } from '@cashe/engine/api';
 import type { WriteScope } from '../../calls/own-writes.js';
 import type { Entry } from '../../keys/options.js';
@@ -361,7 +367,8 @@ export class NearStore<V> {
     } else if (scope === 'tag') {
       this.#invalidated(name);
     } else {
-      this.#entries.removeIf(({ key }) => key.startsWith(name));
+      const isCleared = (tag: string): boolean => isClearedFunction(tag, name);
+      this.#entries.removeIf(({ key, tags }) => key.startsWith(name) || tags.some(isCleared));
       this.#reading.clear();
     }
   }

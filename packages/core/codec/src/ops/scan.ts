@@ -63,6 +63,8 @@ export interface ScanPage {
   readonly keyLayout?: string;
   /** In the page of a clear: the locks in its range, which are not among `keys`. */
   readonly keptLocks?: readonly string[];
+  /** In the first page of a clear: the tags of the cached functions whose keys have its prefix. */
+  readonly functionTags?: readonly string[];
 }
 
 /** Like a scan page, but with only the number of keys. */

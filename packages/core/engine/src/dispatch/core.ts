@@ -478,6 +478,7 @@ class ClientCore implements Core {
         this.#readParts.get(call)?.push(part);
         lanes.push(part);
       },
+      submit: (caller, op) => void this.submit(caller, op, 0),
       sendInOrder: (caller, op) => lanes.push(this.#accept(caller, op, 0)),
       afterEarlierWrites: (then) => {
         const caller: Caller = {

@@ -17,7 +17,7 @@ import {
   unpackSlots,
 } from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';
-import type { Caller, OpCall } from '../calls/op-call.js';
+import { type Caller, idleCaller, type OpCall } from '../calls/op-call.js';
 import type { CasheError } from '../error.js';
 import { failClear, listingLimit, settleClear } from './clear-pages.js';
 import { FanOutCall, type Groups } from './fan-out-call.js';
@@ -56,6 +56,7 @@ class ClearCall extends FanOutCall implements Caller {
   #awaited = 0;
   #removed = 0;
   #keptLocks = 0;
+  #functionTags: readonly string[] = [];
   #next: Uint8Array | undefined;
   #hasRemovals = false;
 
@@ -119,6 +120,7 @@ class ClearCall extends FanOutCall implements Caller {
       this.#hasRemovals = true;
       this.#submit(provided(ofClear(opFor.delete(key)), { ifRevision }), 0);
     }
+    this.#functionTags = [...new Set(pages.flatMap(({ functionTags = [] }) => functionTags))];
     this.#settleOne(() => this.#settle());
   }
 
@@ -141,7 +143,37 @@ class ClearCall extends FanOutCall implements Caller {
     if (this.#awaited === 0 && !this.call.isSettled) then();
   }
 
+  /**
+   * Removes the results that were built from the cleared ones, which may have other prefixes, or
+   * may have been loaded since the listing. The clear's last page waits for their holders.
+   */
+  #invalidate(invalidated: readonly string[]): void {
+    let isCommitted = false;
+    const onCommitted = (): void => {
+      if (!isCommitted && !this.call.isSettled) this.#settle();
+      isCommitted = true;
+    };
+    const caller: Caller = {
+      ...idleCaller,
+      deadlineMs: this.deadlineMs,
+      trace: this.trace,
+      isUnordered: true,
+      isInSequence: true,
+      exceedsQueue: true,
+      onCommitted,
+      onWritten: onCommitted,
+      onFailed: (index, error) => (isCommitted ? undefined : this.onFailed(index, error)),
+    };
+    this.#hasRemovals = true;
+    this.#functionTags = [];
+    this.groups.submit(caller, { ...opFor.invalidateTag(invalidated[0]!), invalidated });
+  }
+
   #settle(): void {
+    if (this.#functionTags.length > 0) {
+      this.#invalidate(this.#functionTags);
+      return;
+    }
     const page = { removed: this.#removed, keptLocks: this.#keptLocks, next: this.#next };
     settleClear(this.ledger, this.groups, this.call, page);
   }

@@ -1,6 +1,6 @@
 import type { Op, RoutingKeys } from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';
-import type { Caller, CallTrace, OpCall } from '../calls/op-call.js';
+import type { Caller, CallTrace, OpCall, SubmittedOp } from '../calls/op-call.js';
 import type { CasheError } from '../error.js';
 import type { CallOrder } from '../ordering/call-order.js';
 import type { KnownKeyGroups } from '../routing/known-key-groups.js';
@@ -19,6 +19,8 @@ export interface Groups {
    * Submits the op to one group. The caller's callbacks receive the group number as their index.
    */
   send(caller: Caller, op: Op, group: number): void;
+  /** Submits an op as a call of its own. */
+  submit(caller: Caller, op: SubmittedOp): void;
   /** Submits an op that has its own footprint, at the position of `caller.place`. */
   sendInOrder(caller: Caller, op: Op): void;
   /** Calls `then` once the client's earlier writes have settled, or at the deadline. */

@@ -63,7 +63,10 @@ interface Member {
   readonly written: readonly string[];
 }
 
-/** One listing for several clears. If it fails or has more than one page, they run one by one. */
+/**
+ * One listing for several clears. If it fails, has more than one page or finds a cached function,
+ * they run one by one.
+ */
 class SharedListing implements Caller {
   readonly isStale = false;
   deadlineMs = 0;
@@ -124,7 +127,7 @@ class SharedListing implements Caller {
   onRead(group: number, { value }: ReadResult): void {
     const page = decodeScanPage(new Uint8Array(value));
     this.#pages.set(group, page);
-    this.#responded(page.cursor === undefined);
+    this.#responded(page.cursor === undefined && !page.functionTags?.length);
   }
 
   onFailed(): void {

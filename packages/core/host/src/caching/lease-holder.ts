@@ -2,6 +2,7 @@
 import {
   type Bytes,
   binaryOfText,
+  isClearedFunction,
   LEASE_MS,
   LEASE_WAIT_MS,
   type LeaseWait,
@@ -84,9 +85,19 @@ export class LeaseHolder {
     return tags.some((tag) => mayRead(tag) || wildcardsOf(tag).some(mayRead));
   }
 
-  follows({ prefix }: LeaseWait): boolean {
+  /** Whether the holder may have a key with the prefix, or a result that was built from one. */
+  follows({ prefix }: LeaseWait, feed: Feed, end: number): boolean {
     const cleared = binaryOfText(prefix);
-    return this.#prefixes.some((own) => own.startsWith(cleared) || cleared.startsWith(own));
+    if (this.#prefixes.some((own) => own.startsWith(cleared) || cleared.startsWith(own)))
+      return true;
+    if (end - this.#offset > SYNC_CHANGES_MAX) return true;
+    for (let offset = this.#offset; offset < end; offset++) {
+      const change = feed.at(offset);
+      if (change === undefined) return true;
+      const { key, kind } = change;
+      if (kind === 'tag' && isClearedFunction(key, cleared) && this.#mayRead(key)) return true;
+    }
+    return false;
   }
 
   #mayRead(name: Bytes): boolean {

@@ -70,7 +70,7 @@ export class LeaseWaits {
 
   #dependsOn({ end, readers, request }: Waiting, holder: LeaseHolder, nowMs: number): boolean {
     if (nowMs >= holder.untilMs || !holder.isBehind(this.#ports.feed, end)) return false;
-    if (request.tags.length === 0) return holder.follows(request);
+    if (request.tags.length === 0) return holder.follows(request, this.#ports.feed, end);
     const mayRead = readers.get(holder.epoch) ?? holder.mayReadAny(request.tags);
     readers.set(holder.epoch, mayRead);
     return mayRead;

@@ -174,7 +174,7 @@ export class LoadGate {
   beginClears(ops: Ops): () => boolean {
     const prefixes = ops.flatMap((op) => (op && beginsClear(op) ? keyOf(op) : []));
     if (prefixes.length === 0) return () => true;
-    this.tokens.voidKeys((key) => prefixes.some((prefix) => key.startsWith(prefix)));
+    for (const prefix of new Set(prefixes)) this.tokens.voidPrefix(prefix);
     const admitted = [...this.#storing];
     return () => !admitted.some((one) => this.#storing.has(one));
   }

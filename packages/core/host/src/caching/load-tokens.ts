@@ -3,7 +3,7 @@
  * if its key has been registered ever since, and none of the value's tags was invalidated after it.
  * See docs/internals/caching.md#load-tokens.
  */
-import { type Bytes, detached } from '@cashe/codec';
+import { type Bytes, binaryOfText, detached, isClearedFunction, isFunctionTag } from '@cashe/codec';
 import type { LoadMemory, Registration } from '../context/load-memory.js';
 
 /** A key is registered anew when its misses have together named more tags than this. */
@@ -11,11 +11,16 @@ const TAGS_PER_KEY_MAX = 1_024;
 /** Limits how often a hot key moves to the end of a Set, because each move slows the next. */
 const RENEWAL_MS = 1_000;
 
+/** An older clear counts as one of all keys. */
+const CLEARS_MAX = 64;
+
 const noHashes: readonly number[] = [];
 
 export class LoadTokens {
   readonly #memory: LoadMemory;
   readonly #loads = new Map<Bytes, Registration>();
+  /** The latest clears, oldest first. */
+  readonly #clears: { prefix: Bytes; readonly number: number }[] = [];
 
   constructor(memory: LoadMemory) {
     this.#memory = memory;
@@ -51,7 +56,8 @@ export class LoadTokens {
   isValid(token: number, key: Bytes, tags: readonly string[]): boolean {
     const load = this.#loads.get(key);
     const isRegistered = load !== undefined && load.number <= token && token <= this.latest;
-    return isRegistered && !this.#isAnyVoided(this.#hashesOf(tags), token);
+    if (!isRegistered || this.#isAnyCleared(tags, token)) return false;
+    return !this.#isAnyVoided(this.#hashesOf(tags), token);
   }
 
   /** Ends the generation of a rejected token. A tag that no miss names would void it forever. */
@@ -72,6 +78,26 @@ export class LoadTokens {
 
   voidKeys(matches: (key: Bytes) => boolean): void {
     for (const key of this.#loads.keys()) if (matches(key)) this.voidKey(key);
+  }
+
+  /** Also voids the loads that have used a cached function with the prefix. */
+  voidPrefix(prefix: Bytes): void {
+    this.voidKeys((key) => key.startsWith(prefix));
+    if (this.isEmpty) return;
+    const clears = this.#clears;
+    if (clears.push({ prefix: detached(prefix), number: ++this.#memory.count }) <= CLEARS_MAX)
+      return;
+    clears.shift();
+    clears[0]!.prefix = '';
+  }
+
+  #isAnyCleared(tags: readonly string[], token: number): boolean {
+    if ((this.#clears.at(-1)?.number ?? 0) <= token) return false;
+    const functions = tags.filter(isFunctionTag).map(binaryOfText);
+    return this.#clears.some(
+      ({ number, prefix }) =>
+        number > token && functions.some((tag) => isClearedFunction(tag, prefix)),
+    );
   }
 
   #hashesOf(tags: readonly string[]): number[] {

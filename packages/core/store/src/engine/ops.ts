@@ -234,7 +234,9 @@ function removable(engine: Engine, op: DecodedOp, atMs: number): ReadResult {
       if (!engine.isForeign?.(span)) keptLocks.push(keyText(span));
     } else if (listed.revision < before) keys.push(listed);
   }
-  return { ...present, revision: before, value: encodeScanPage({ ...page, keys, keptLocks }) };
+  const functionTags = start.length === 0 ? engine.tags.functionsWith(op.key) : [];
+  const value = encodeScanPage({ ...page, keys, keptLocks, functionTags });
+  return { ...present, revision: before, value };
 }
 
 /**

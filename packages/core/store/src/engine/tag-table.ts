@@ -3,7 +3,7 @@
  * JavaScript heap can hold, so each is stored like a key: as a record, an item with its name and an
  * entry in a hash index.
  */
-import { textAt, writeUtf8 } from '@cashe/codec';
+import { isFunctionTag, textAt, writeUtf8 } from '@cashe/codec';
 import { Hash64 } from '../digest/hash.js';
 import { KeyIndex } from './key-index.js';
 import { Pages } from './pages.js';
@@ -18,7 +18,12 @@ export const TagField: Readonly<Record<'first' | 'last' | 'invalidBefore', Count
   invalidBefore: Counter.revision,
 };
 
+/** Far more cached functions than applications have, and few enough to list in one response. */
+const FUNCTIONS_MAX = 16_384;
+
 export class TagTable {
+  /** The tags of cached functions, which a clear must find by their prefix. */
+  readonly functions: Set<number> = new Set();
   /** Indexed by tag. The content words hold the digest of the name. */
   readonly fields: Records = new Records();
   private readonly names: Pages = new Pages(this.fields);
@@ -53,6 +58,7 @@ export class TagTable {
     const tag = fields.create();
     this.names.place(tag, { bytes, keyStart: 0, keyEnd, valueStart: 0, valueEnd: 0 }, hash);
     this.index.insert(this.nameHash, tag);
+    if (isFunctionTag(name) && this.functions.size < FUNCTIONS_MAX) this.functions.add(tag);
     hash.start(3);
     hash.text(name);
     hash.finish();
@@ -66,6 +72,7 @@ export class TagTable {
   delete(tag: number): void {
     const { bytes, keyStart, keyEnd } = this.names.peek(tag);
     this.index.remove(this.hash.key(this.seed, bytes, keyStart, keyEnd), tag);
+    this.functions.delete(tag);
     this.names.release(tag);
     this.fields.release(tag);
     this.names.clean(0);

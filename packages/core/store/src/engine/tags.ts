@@ -8,7 +8,13 @@
  *
  * Tags are stored like keys, in records, pages and a hash index of their own.
  */
-import { chargeOfTags, TAG_LINK_BYTES, TAG_OVERHEAD_BYTES, weightOfTags } from '@cashe/codec';
+import {
+  chargeOfTags,
+  isClearedFunction,
+  TAG_LINK_BYTES,
+  TAG_OVERHEAD_BYTES,
+  weightOfTags,
+} from '@cashe/codec';
 import { DigestSum } from '../digest/digest-sum.js';
 import { Hash64 } from '../digest/hash.js';
 import type { Capacity } from './capacity.js';
@@ -230,6 +236,12 @@ export class Tags {
       }
       yield [this.tags.nameOf(tag), records];
     }
+  }
+
+  /** The tags of the cached functions whose keys have the prefix. */
+  functionsWith(prefix: string): string[] {
+    const names = Array.from(this.tags?.functions ?? [], (tag) => this.table.nameOf(tag));
+    return names.filter((name) => isClearedFunction(name, prefix)).sort();
   }
 
   private get table(): TagTable {

@@ -133,8 +133,7 @@ export class LeasedSite {
     const invalidated = (async () => {
       if (way === 'all') await row.invalidateAll();
       else if (way !== 'clear') await row.invalidate(id);
-      // A clear follows no dependencies, so the pages must go after their rows.
-      else for (const prefix of ['row:', 'page:']) await cashe.clear({ prefix });
+      else await cashe.clear({ prefix: 'row:' });
       this.#promised[id] = Math.max(this.#promised[id]!, version);
       return this.#nowMs - beganMs;
     })();
@@ -145,7 +144,7 @@ export class LeasedSite {
     const [waitedMs, otherMs] = await Promise.all([invalidated, writtenMs, built]);
     if (!checksDelays || !this.checksDelays) return;
     if (otherMs > 100) this.violations.push(`${beganMs} ms: a write waited for ${otherMs} ms`);
-    if (waitedMs > (way === 'clear' ? 2 : 1) * (LEASE_MS_MAX + 100)) {
+    if (waitedMs > LEASE_MS_MAX + 100) {
       this.violations.push(`${beganMs} ms: an invalidation waited for ${waitedMs} ms`);
     }
   }

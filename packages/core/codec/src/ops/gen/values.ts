@@ -402,6 +402,7 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
   let keyEpoch$: number | undefined;
   let keyLayout$: string | undefined;
   const keptLocks$: string[] = [];
+  const functionTags$: string[] = [];
   for (let tag = reader.next(); tag !== 0; tag = reader.next()) {
     switch (tag) {
       case 10:
@@ -422,6 +423,9 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
       case 186:
         keptLocks$.push(reader.string());
         break;
+      case 194:
+        functionTags$.push(reader.string());
+        break;
       default:
         reader.skip(tag);
     }
@@ -434,6 +438,7 @@ export function decodeScanPage(bytes: Uint8Array): ScanPage {
   if (keyEpoch$) message.keyEpoch = keyEpoch$;
   if (keyLayout$) message.keyLayout = keyLayout$;
   if (keptLocks$.length > 0) message.keptLocks = keptLocks$;
+  if (functionTags$.length > 0) message.functionTags = functionTags$;
   return message;
 }
 
@@ -459,6 +464,11 @@ export function writeScanPage(writer: WireWriter, message: ScanPageInput): void 
   if (message.keptLocks !== undefined) {
     for (const item of message.keptLocks) {
       writer.stringAlways(23, item);
+    }
+  }
+  if (message.functionTags !== undefined) {
+    for (const item of message.functionTags) {
+      writer.stringAlways(24, item);
     }
   }
 }
@@ -1133,6 +1143,7 @@ interface ScanPage {
   keyEpoch?: number;
   keyLayout?: string;
   keptLocks?: string[];
+  functionTags?: string[];
 }
 
 interface ScannedKey {
@@ -1152,6 +1163,7 @@ interface ScanPageInput {
   readonly keyEpoch?: number | undefined;
   readonly keyLayout?: string | undefined;
   readonly keptLocks?: readonly string[] | undefined;
+  readonly functionTags?: readonly string[] | undefined;
 }
 
 function writeScannedKey(writer: WireWriter, message: ScannedKeyInput): void {

@@ -1110,6 +1110,8 @@ export interface ScanResponse {
     | undefined;
   /** In the page of a clear: the locks in its range, which are not among `keys`. */
   keptLocks: string[];
+  /** In the first page of a clear: the tags of the cached functions whose keys have its prefix. */
+  functionTags: string[];
 }
 
 /** CountRequest selects the keys to count. */
@@ -6372,7 +6374,15 @@ export const ScanRange: MessageFns<ScanRange> = {
 };
 
 function createBaseScanResponse(): ScanResponse {
-  return { keys: [], cursor: undefined, slots: [], keyEpoch: undefined, keyLayout: undefined, keptLocks: [] };
+  return {
+    keys: [],
+    cursor: undefined,
+    slots: [],
+    keyEpoch: undefined,
+    keyLayout: undefined,
+    keptLocks: [],
+    functionTags: [],
+  };
 }
 
 export const ScanResponse: MessageFns<ScanResponse> = {
@@ -6398,6 +6408,9 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     }
     for (const v of message.keptLocks) {
       writer.uint32(186).string(v!);
+    }
+    for (const v of message.functionTags) {
+      writer.uint32(194).string(v!);
     }
     return writer;
   },
@@ -6473,6 +6486,14 @@ export const ScanResponse: MessageFns<ScanResponse> = {
             message.keptLocks.push(reader.string());
             continue;
           }
+          case 24: {
+            if (tag !== 194) {
+              break;
+            }
+
+            message.functionTags.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6505,6 +6526,11 @@ export const ScanResponse: MessageFns<ScanResponse> = {
         : globalThis.Array.isArray(object?.kept_locks)
         ? object.kept_locks.map((e: any) => globalThis.String(e))
         : [],
+      functionTags: globalThis.Array.isArray(object?.functionTags)
+        ? object.functionTags.map((e: any) => globalThis.String(e))
+        : globalThis.Array.isArray(object?.function_tags)
+        ? object.function_tags.map((e: any) => globalThis.String(e))
+        : [],
     };
   },
 
@@ -6528,6 +6554,9 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     if (message.keptLocks?.length) {
       obj.keptLocks = message.keptLocks;
     }
+    if (message.functionTags?.length) {
+      obj.functionTags = message.functionTags;
+    }
     return obj;
   },
 
@@ -6542,6 +6571,7 @@ export const ScanResponse: MessageFns<ScanResponse> = {
     message.keyEpoch = object.keyEpoch ?? undefined;
     message.keyLayout = object.keyLayout ?? undefined;
     message.keptLocks = object.keptLocks?.map((e) => e) || [];
+    message.functionTags = object.functionTags?.map((e) => e) || [];
     return message;
   },
 };
