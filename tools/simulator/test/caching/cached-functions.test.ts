@@ -2,7 +2,7 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Swarm } from '../../src/run/swarm.js';
 import { links } from '../support/sdk-scenario.js';
-import { Deployment } from './support/deployment.js';
+import { Deployment, scripted } from './support/deployment.js';
 import {
   type Fault,
   failover,
@@ -11,6 +11,7 @@ import {
   splitOrMerge,
   transfer,
 } from './support/faults.js';
+import { flushes } from './support/invalidations.js';
 import { seeds } from './support/seeds.js';
 import { Site } from './support/site.js';
 
@@ -176,4 +177,31 @@ describe.each(seeds(1))('with seed %i', (seed) => {
       ttlsMs: [300, 200, HOUR_MS, HOUR_MS],
       updateShare: 0,
     }));
+});
+
+describe.each([1, 3])('with %i shards', (shardCount) => {
+  it.each(Object.entries(flushes))('%s leaves no outer result of an old inner one', (_, flush) =>
+    scripted({ shardCount }, async ({ cashe }, writer, deployment) => {
+      let version = 0;
+      const inner = cashe.cached('inner', () => version, { version: 1, near: false });
+      const outer = cashe.cached('outer', (_id: number) => inner(), { version: 1 });
+      for (let id = 0; version < 5; ) {
+        await Promise.all(Array.from({ length: 12 }, () => outer(id++)));
+        await deployment.sleep(100);
+        version += 1;
+        let isFlushing = true;
+        const flushed = flush(writer.cashe).then(() => (isFlushing = false));
+        const overlapping: Promise<number>[] = [];
+        for (; isFlushing; await deployment.sleep(0.3)) {
+          const own = id++;
+          overlapping.push(Promise.all([outer(own), flushed]).then(() => own));
+        }
+        const ids = await Promise.all(overlapping);
+        await deployment.sleep(100);
+        expect(new Set(await Promise.all(ids.map((one) => outer(one))))).toEqual(
+          new Set([version]),
+        );
+      }
+    })(),
+  );
 });

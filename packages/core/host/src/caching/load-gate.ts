@@ -10,11 +10,13 @@ import {
   type DecodedOp,
   decodeClearRange,
   decodeTransaction,
+  EffectKind,
   type OpException,
   type RejectedOp,
   unlessMalformed,
   wildcardsOf,
 } from '@cashe/codec';
+import type { DecodedEntry } from '@cashe/store';
 import type { LoadMemory } from '../context/load-memory.js';
 import type { QueuedWrite } from '../writes/queued-write.js';
 import { LoadTokens } from './load-tokens.js';
@@ -22,7 +24,11 @@ import { LoadTokens } from './load-tokens.js';
 type Ops = readonly (DecodedOp | undefined)[];
 
 type Voider = Pick<LoadTokens, 'voidKey' | 'voidTag'>;
-type Entry = { readonly writes: readonly Pick<QueuedWrite, 'ops'>[] };
+
+interface Entry {
+  readonly writes: readonly Pick<QueuedWrite, 'ops'>[];
+  readonly decoded?: Pick<DecodedEntry, 'outcomes'>;
+}
 
 /** Returns the entries that the leader has built but not applied. */
 export type UnappliedEntries = () => Iterable<Entry>;
@@ -30,6 +36,7 @@ export type UnappliedEntries = () => Iterable<Entry>;
 interface Names {
   readonly keys: Set<Bytes>;
   readonly tags: Set<string>;
+  readonly flushes: boolean;
 }
 
 export class LoadGate {
@@ -57,13 +64,14 @@ export class LoadGate {
 
   /**
    * The token is void at once if an invalidation of the load is about to be applied. Until then,
-   * its loader could still read other keys that the same batch or tag removes.
+   * its loader could still read other keys that the same batch, tag or flush removes.
    */
   issue(key: Bytes, tags: readonly string[], client: string, nowMs: number): string {
     const token = this.tokens.issue(key, tags, client, nowMs);
     for (const entry of this.#unapplied()) {
       const names = this.#namesIn(entry);
       if (names.tags.size > 0) this.#overlapped.add(entry);
+      if (names.flushes) this.tokens.voidKey(key);
       if (names.keys.has(key) || tags.some((tag) => names.tags.has(tag))) this.tokens.voidKey(key);
     }
     return `${this.#epoch()}.${token}`;
@@ -97,7 +105,7 @@ export class LoadGate {
   #namesIn(entry: Entry): Names {
     const known = this.#names.get(entry);
     if (known !== undefined) return known;
-    const names: Names = { keys: new Set(), tags: new Set() };
+    const names: Names = { keys: new Set(), tags: new Set(), flushes: hasFlush(entry) };
     const collector: Voider = {
       voidKey: (key) => void names.keys.add(key),
       voidTag: (tag) => void names.tags.add(tag),
@@ -207,6 +215,14 @@ function voidNames(op: DecodedOp, voider: Voider): void {
     const { elseOps, ops } = decodeTransaction(op);
     for (const step of [...ops, ...elseOps]) voidNames(step, voider);
   }
+}
+
+function hasFlush({ decoded }: Entry): boolean {
+  return (decoded?.outcomes ?? [])
+    .flat()
+    .some(({ changes }) =>
+      changes.flat().some(({ first, kind }) => kind === EffectKind.FLUSH && first === 0),
+    );
 }
 
 function isLoaded(op: DecodedOp | undefined): boolean {
