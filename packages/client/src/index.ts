@@ -154,6 +154,8 @@ export type {
 export type { ElectOptions, Leadership, Lock, LockOptions, Registration } from './locks/options.js';
 export type {
   ChannelNames,
+  LiveMap,
+  LiveOptions,
   SubscribeOptions,
   SubscribeTarget,
   Subscription,

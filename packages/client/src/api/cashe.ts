@@ -146,6 +146,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #createdCaching: Caching | undefined;
   readonly #elections: Elections;
   readonly #registrations: Registrations;
+  readonly #timeoutMs: number;
   readonly #closeTimeoutMs: number;
   readonly #createdWatches: Watches | undefined;
   readonly #subscriptions: LazySubscriptions;
@@ -230,6 +231,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const watch = (keys: WatchOptions<'string'>) => this.watch({ ...keys, as: 'string' });
     this.#elections = new Elections(this.#lockClient, this.#waitQueues, watch);
     this.#registrations = new Registrations(this.#lockClient, this.#waitQueues);
+    this.#timeoutMs = settings.timeoutMs;
     this.#closeTimeoutMs = settings.closeTimeoutMs;
     this.#createdWatches = settings.createWatches?.();
     this.#subscriptions = new LazySubscriptions(settings.loadSubscriptions);
@@ -444,7 +446,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
     name: string,
     options: NamespaceOptions<T, Given> = noOptions,
   ): Namespace<T, Given> {
-    return new Namespace(this, name, options, this.#caching);
+    const timeoutMs = this.#timeoutMs;
+    const parts = { caching: this.#caching, timeoutMs, watches: () => this.#watches };
+    return new Namespace(this, name, options, parts);
   }
 
   /**

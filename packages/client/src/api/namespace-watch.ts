@@ -22,13 +22,7 @@ export class NamespaceWatch<V, T> implements Watching<T> {
 
   async next(): Promise<IteratorResult<WatchEvent<T>, undefined>> {
     const { done, value } = await this.#watch.next();
-    if (done) return { done, value };
-    try {
-      return { done: false, value: this.#show(value) };
-    } catch (error) {
-      await this.return();
-      throw error;
-    }
+    return done ? { done, value } : { done: false, value: this.#show(value) };
   }
 
   async return(): Promise<IteratorResult<WatchEvent<T>, undefined>> {

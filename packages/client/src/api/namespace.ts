@@ -1,4 +1,4 @@
-import { quoted } from '@cashe/codec/api';
+import { ownedBytes, quoted } from '@cashe/codec/api';
 import {
   CasheError,
   checkedOptions,
@@ -28,7 +28,7 @@ import { checked, checkedCodec, jsonCodec } from '../keys/codecs/codecs.js';
 import { keepingTypes, LossError, strictJson } from '../keys/codecs/json-values.js';
 import { encodeRichJson } from '../keys/codecs/rich-json.js';
 import type { ValueCodec } from '../keys/codecs/types.js';
-import { tagsWithin, undecodablePreviousError } from '../keys/conversions.js';
+import { tagsWithin, undecodablePreviousError, unlessInvalid } from '../keys/conversions.js';
 import type {
   ClearOptions,
   CountOptions,
@@ -66,7 +66,14 @@ import {
   transactionWithin,
 } from '../keys/transaction.js';
 import type { LockOptions, Registration } from '../locks/options.js';
-import type { WatchEvent, Watching, WatchOptions } from '../streams/options.js';
+import type {
+  LiveMap,
+  LiveOptions,
+  WatchEvent,
+  Watching,
+  WatchOptions,
+} from '../streams/options.js';
+import type { Watches } from '../streams/watch/watches.js';
 import { NamespaceWatch } from './namespace-watch.js';
 import { type NamespaceOptions, optionTables } from './options.js';
 
@@ -118,6 +125,13 @@ interface BytesClient {
   watch(options: AsBytes<WatchOptions<'bytes'>>): Watching<Uint8Array>;
 }
 
+/** The parts of the client that are not public methods. */
+interface ClientParts {
+  readonly caching: Caching;
+  readonly timeoutMs: number;
+  watches(): Watches;
+}
+
 type AsBytes<O> = Omit<O, 'as'> & { readonly as: 'bytes' };
 /** Omits the `as` option, because the namespace's codec determines the type of values. */
 type Decoded<O> = Omit<O, 'as'>;
@@ -163,7 +177,8 @@ export class Namespace<T, Given = T> {
   readonly #onNotCached: (error: CasheError) => void;
   readonly #options: NamespaceOptions<T, Given>;
   readonly #loadOptions: LoaderOptions<Given>;
-  readonly #caching: Caching;
+  readonly #onInvalidValue: (error: CasheError) => void;
+  readonly #parts: ClientParts;
   readonly #cached: CachedKeys;
 
   /** @internal */
@@ -171,9 +186,10 @@ export class Namespace<T, Given = T> {
     cashe: BytesClient,
     name: string,
     given: NamespaceOptions<T, Given>,
-    caching: Caching,
+    parts: ClientParts,
     parents: readonly string[] = [],
   ) {
+    const { caching } = parts;
     const options = checkedOptions(given, optionTables.namespace);
     if (typeof name !== 'string' || name === '')
       throw invalid('a namespace needs a non-empty name');
@@ -194,13 +210,14 @@ export class Namespace<T, Given = T> {
     this.#ttlMs = options.ttlMs;
     this.#schema = schema;
     this.#onNotCached = options.onNotCached ?? warnOnce();
+    this.#onInvalidValue = options.onInvalidValue ?? warnPerKey();
     this.#options = { ...options };
     this.#loadOptions = withDefaults({}, options);
     const near = options.near
       ? checkedOptions(options.near === true ? {} : options.near, optionTables.near)
       : undefined;
     this.#cached = caching.keysWith(this.prefix, near);
-    this.#caching = caching;
+    this.#parts = parts;
   }
 
   /**
@@ -211,7 +228,7 @@ export class Namespace<T, Given = T> {
     name: string,
     options: NamespaceOptions<U, GivenU> = noOptions,
   ): Namespace<U, GivenU> {
-    return new Namespace(this.#cashe, name, options, this.#caching, this.#lineage);
+    return new Namespace(this.#cashe, name, options, this.#parts, this.#lineage);
   }
 
   async set(key: string, value: Given, options: Decoded<SetOptions> = {}): Promise<SetResult<T>> {
@@ -481,7 +498,10 @@ export class Namespace<T, Given = T> {
     return endable((ended) => this.#keys(range, ended));
   }
 
-  /** Iterates over `[key, value]` pairs in key order, without the prefix. Skips collections. */
+  /**
+   * Iterates over `[key, value]` pairs in key order, without the prefix. Skips collections, and
+   * values that do not decode, which it reports to `onInvalidValue`.
+   */
   entries(range: NamespaceRange = {}): AsyncIterableIterator<readonly [string, T]> {
     return endable((ended) => this.#entries(range, ended));
   }
@@ -496,7 +516,14 @@ export class Namespace<T, Given = T> {
     const { prefix } = this;
     const scan = this.#cashe.scan(this.#scanOptions(range));
     for await (const { key, type, value } of endingWith(ended, scan)) {
-      if (type === undefined) yield [key.slice(prefix.length), this.#decode(key, value)];
+      if (type !== undefined) continue;
+      let decoded: T;
+      try {
+        decoded = this.#decodeOrReport(key, value);
+      } catch {
+        continue;
+      }
+      yield [key.slice(prefix.length), decoded];
     }
   }
 
@@ -512,18 +539,47 @@ export class Namespace<T, Given = T> {
     return new NamespaceWatch(watch, (event) => this.#decodeEvent(event));
   }
 
+  /**
+   * Returns a read-only map of the namespace's values that follows their changes. It resolves once
+   * the map is complete.
+   */
+  async live(options: LiveOptions = {}): Promise<LiveMap<T>> {
+    const checked = checkedOptions(options, optionTables.live);
+    const { prefix = '', signal, timeoutMs = this.#parts.timeoutMs } = checked;
+    const decode = (key: string, bytes: Uint8Array): T =>
+      this.#decodeOrReport(key, ownedBytes(bytes));
+    const source = { base: this.prefix, timeoutMs, signal, decode };
+    return this.#parts.watches().openMap(this.#fullKey(prefix), source);
+  }
+
   #decodeEvent(event: WatchEvent<Uint8Array>): WatchEvent<T> {
     if (event.kind === 'gap') return event;
     const { previousValue: previous } = event;
     const key = event.key.slice(this.prefix.length);
-    const changed = { key, previousValue: previous && this.#decode(event.key, previous) };
+    const decode = this.#decode.bind(this);
+    const changed = { key, previousValue: previous && unlessInvalid(decode, event.key, previous) };
     if (event.kind !== 'set') return { ...event, ...changed };
+    const { previousRevision, revision } = event;
     if (event.type !== undefined) {
       // A namespace cannot decode a collection, so it reports the key as deleted.
-      const { previousRevision, revision } = event;
       return { kind: 'delete', revision, previousRevision, ...changed };
     }
-    return { ...event, ...changed, value: this.#decode(event.key, event.value) };
+    try {
+      return { ...event, ...changed, value: this.#decodeOrReport(event.key, event.value) };
+    } catch (error) {
+      const invalidValue = { kind: 'invalid', error: error as CasheError } as const;
+      return { ...invalidValue, revision, previousRevision, ...changed };
+    }
+  }
+
+  /** Throws like `#decode`. An exception of the listener is uncaught, and ends no loop. */
+  #decodeOrReport(key: string, bytes: Uint8Array): T {
+    try {
+      return this.#decode(key, bytes);
+    } catch (error) {
+      queueMicrotask(() => this.#onInvalidValue(error as CasheError));
+      throw error;
+    }
   }
 
   #scanOptions(range: NamespaceRange): AsBytes<ScanOptions<'bytes'>> {
@@ -560,7 +616,7 @@ export class Namespace<T, Given = T> {
     const full = tags && checkedTags(tags).map((tag) => this.#fullKey(tag));
     const { staleIfErrorMs, staleWhileRevalidateMs } = this.#options;
     if (!staleIfErrorMs && !staleWhileRevalidateMs) return full;
-    return this.#caching.ops.writtenTags(full ?? [], keepTtl === true);
+    return this.#parts.caching.ops.writtenTags(full ?? [], keepTtl === true);
   }
 
   #decodeSetResult(key: string, result: SetResult<Uint8Array>): SetResult<T> {
@@ -655,6 +711,17 @@ function defaultCodec<T>(parse: (bytes: Uint8Array) => unknown): ValueCodec<T> {
 function warnOnce(): (error: CasheError) => void {
   const warn = warnerOf('CASHE_NOT_CACHED');
   return ({ message }) => warn(`getOrSet returned a value without caching it: ${message}`);
+}
+
+const WARNED_KEYS_MAX = 100;
+
+function warnPerKey(): (error: CasheError) => void {
+  const warned = new Set<string | undefined>();
+  return ({ key, message }) => {
+    if (warned.has(key) || warned.size === WARNED_KEYS_MAX) return;
+    warned.add(key);
+    process.emitWarning(message, { code: 'CASHE_INVALID_VALUE' });
+  };
 }
 
 function invalidValueError(what: string, key: string, cause: unknown): CasheError {

@@ -34,6 +34,11 @@ export interface NamespaceOptions<T, Given = T> extends LoadOptions, LoadedTtl<S
    * change it. Default: one process warning for the namespace.
    */
   readonly onNotCached?: ((error: CasheError) => void) | undefined;
+  /**
+   * Called when `entries`, `watch` or a live map passes over a value that does not decode.
+   * `error.key` is its full key. Default: a process warning for each of the first 100 keys.
+   */
+  readonly onInvalidValue?: ((error: CasheError) => void) | undefined;
 }
 
 const namespace: OptionRules<NamespaceOptions<unknown>> = {
@@ -43,6 +48,7 @@ const namespace: OptionRules<NamespaceOptions<unknown>> = {
   ),
   ttlMs: ttl,
   onNotCached: rule('a function', (value) => typeof value === 'function'),
+  onInvalidValue: rule('a function', (value) => typeof value === 'function'),
   ...loading,
   lock: getOrSet.lock,
   near: nearRule,

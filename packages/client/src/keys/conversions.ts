@@ -85,6 +85,19 @@ export const clearPage: Conversion<ClearPage> = {
 
 export type Convert<V> = (key: string, value: Uint8Array) => V;
 
+/** Returns undefined if the value does not decode. */
+export function unlessInvalid<V>(
+  convert: Convert<V>,
+  key: string,
+  bytes: Uint8Array,
+): V | undefined {
+  try {
+    return convert(key, bytes);
+  } catch {
+    return undefined;
+  }
+}
+
 interface Conversions<V> {
   readonly value: Conversion<V | undefined>;
   readonly entry: Conversion<Entry<V> | undefined>;

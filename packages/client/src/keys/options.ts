@@ -1,6 +1,7 @@
 /** The public types of the key-value calls, and the rules for their options. */
 
 import {
+  type CasheError,
   invalid,
   type OptionRule,
   type OptionRules,
@@ -228,6 +229,8 @@ export interface ScannedEntry<V> extends Entry<V> {
   readonly type?: 'hash' | 'set' | 'zset' | 'list' | 'stream';
   /** Present with `keysOnly`. `setMany` rejects such an entry until it is given a value. */
   readonly isValueOmitted?: true;
+  /** Present if the value is not UTF-8 text. Reading `value` then throws this error. */
+  readonly error?: CasheError;
 }
 
 export interface SetEntry extends Expiry, Condition, PreviousValueOption, Tagged {

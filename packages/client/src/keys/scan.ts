@@ -1,4 +1,5 @@
 import { decodeScanPage, type RangeInput } from '@cashe/codec/api';
+import type { CasheError } from '@cashe/engine/api';
 import { textOf, type ValueFormat } from '../calls/values.js';
 import type { ScannedEntry, ScanOptions } from './options.js';
 
@@ -36,8 +37,26 @@ export function pageOf<V>(
     // Spreading the other fields would take several times as long.
     const { isFolder, revision, version, ttlMs, type } = one;
     const key = textOf('', one.key);
-    const entry = { key, isFolder, revision, version, ttlMs, value: convert(key, one.value) };
-    return type === undefined ? entry : { ...entry, type };
+    try {
+      const entry = { key, isFolder, revision, version, ttlMs, value: convert(key, one.value) };
+      return type === undefined ? entry : { ...entry, type };
+    } catch (error) {
+      return undecodable({ key, isFolder, revision, version, ttlMs }, error as CasheError);
+    }
   });
   return { entries, cursor: cursor && textOf('', cursor) };
+}
+
+/** The entry has no substitute for its value, which a program could take for the real one. */
+function undecodable(
+  entry: Omit<ScannedEntry<never>, 'value'>,
+  error: CasheError,
+): ScannedEntry<never> {
+  return {
+    ...entry,
+    error,
+    get value(): never {
+      throw error;
+    },
+  };
 }

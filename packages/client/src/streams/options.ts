@@ -1,7 +1,17 @@
 /** The public types of watches and subscriptions, and the rules for their options. */
 
-import { type OptionRules, type OptionTable, rule } from '@cashe/engine/api';
-import { bound, callRules, flag, format, ranges, signal, table, waits } from '../calls/options.js';
+import { type CasheError, type OptionRules, type OptionTable, rule } from '@cashe/engine/api';
+import {
+  bound,
+  type CallOptions,
+  callRules,
+  flag,
+  format,
+  ranges,
+  signal,
+  table,
+  waits,
+} from '../calls/options.js';
 import type { ValueFormat } from '../calls/values.js';
 
 /** Selects the keys to watch. The default is all keys. */
@@ -30,7 +40,7 @@ interface ChangedKey<V> {
   readonly revision: number;
   /** The revision of the previous value, or 0 if the key did not exist. */
   readonly previousRevision: number;
-  /** The previous value, if the watch has `previousValues`. */
+  /** The previous value, if the watch has `previousValues` and that value decodes. */
   readonly previousValue: V | undefined;
 }
 
@@ -50,6 +60,8 @@ export type WatchEvent<V> =
   | (ChangedKey<V> & {
       readonly kind: 'delete' | 'expire' | 'evict' | 'clear' | 'invalidate';
     })
+  /** A value was written that does not decode. The watch goes on. */
+  | (ChangedKey<V> & { readonly kind: 'invalid'; readonly error: CasheError })
   /**
    * Some changes were missed, so re-read the keys that you need. Either the server no longer had
    * them (`compacted`), or the application consumed events too slowly (`overflow`).
@@ -59,8 +71,8 @@ export type WatchEvent<V> =
 /** The events of a watch, for use with `for await`. Exiting the loop ends the watch. */
 export interface Watching<V> extends AsyncIterableIterator<WatchEvent<V>, undefined> {
   /**
-   * Resolves once the watch is established. Every later change is reported, so to mirror keys,
-   * await `ready`, read them, and then apply the events.
+   * Resolves once the watch is established. Every later change is reported. To keep a copy of the
+   * keys, use a namespace's `live` instead.
    */
   readonly ready: Promise<void>;
   /**
@@ -73,6 +85,41 @@ export interface Watching<V> extends AsyncIterableIterator<WatchEvent<V>, undefi
    * ready.
    */
   readonly silentMs: number;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
+/** `timeoutMs` limits each wait during the first load. `signal` also closes the map later. */
+export interface LiveOptions extends CallOptions {
+  /** Includes only the keys that start with this prefix. They keep it in the map. */
+  readonly prefix?: string | undefined;
+}
+
+/**
+ * A copy of a namespace's values that follows their changes. No key goes back to an older state.
+ * Until it is closed, it reconnects by itself and keeps the process alive.
+ */
+export interface LiveMap<V> extends ReadonlyMap<string, V> {
+  /**
+   * False while the map has lost contact with the cluster or loads its values again, and after it
+   * has ended. It then keeps its last complete state.
+   */
+  readonly isLive: boolean;
+  /** The error that has ended the map permanently, such as a revoked permission. */
+  readonly failure: CasheError | undefined;
+  /** The keys whose values do not decode. They are absent from the map. */
+  readonly errors: ReadonlyMap<string, CasheError>;
+  /**
+   * Calls the listener with the keys that have changed, or with all old and new keys after the
+   * values were loaded again. Returns a function that removes it.
+   */
+  onChange(listener: (keys: readonly string[]) => void): () => void;
+  /**
+   * Calls the listener when contact is lost or regained, and when `failure` is set. Returns a
+   * function that removes it.
+   */
+  onStatus(listener: (isLive: boolean) => void): () => void;
+  /** Stops following the changes. */
+  close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
@@ -138,6 +185,7 @@ const watch: OptionRules<WatchOptions<ValueFormat>> = {
   signal,
   as: format,
 };
+const live: OptionRules<LiveOptions> = { ...callRules, prefix: bound };
 const names = rule('a string, a Uint8Array or an array of them', (value) =>
   [value].flat().every((name) => typeof name === 'string' || name instanceof Uint8Array),
 );
@@ -149,10 +197,11 @@ const subscribe: OptionRules<SubscribeOptions<ValueFormat>> = {
   as: format,
 };
 
-type StreamTableName = 'watch' | 'publish' | 'subscribe';
+type StreamTableName = 'watch' | 'live' | 'publish' | 'subscribe';
 
 export const streamTables: Readonly<Record<StreamTableName, OptionTable>> = {
   watch: table('watch', watch, ranges),
+  live: table('live', live, ranges),
   publish: table('publish', callRules, waits),
   subscribe: table('subscribe', subscribe, "{ patterns: ['news.*'] }"),
 };

@@ -13,6 +13,8 @@ export interface StreamFailure {
    * code.
    */
   readonly isFromRoute?: boolean;
+  /** The node lacks a feature that the stream needs, which another node may have. */
+  readonly isOutdated?: boolean;
   readonly cause?: unknown;
 }
 

@@ -18,6 +18,8 @@ export interface StreamPorts<Query, Part> extends NodePorts {
 export interface Resumption<Query, Part> {
   /** The request for the next attempt. `clusterId` is empty until the client has connected. */
   query(clusterId: string): Query;
+  /** Returns a failure if the node's response is of no use. It ends the attempt. */
+  failureIn?(part: Part, address: string): StreamFailure | undefined;
   /** `isFirst` marks the first response of each attempt. */
   onPart(part: Part, isFirst: boolean): void;
   /** Called once. Without a failure, the stream or the client was closed. */
@@ -196,6 +198,11 @@ export class ResumingStream<Query, Part> {
   }
 
   #onPart(part: Part): void {
+    const failure = this.#resumption.failureIn?.(part, this.#address);
+    if (failure !== undefined) {
+      this.#onLost(failure);
+      return;
+    }
     const isFirst = !this.#isAccepted;
     this.#silentChecks = 0;
     if (isFirst) this.#onAccepted();
@@ -222,7 +229,10 @@ export class ResumingStream<Query, Part> {
     this.#nodes.failed(this.#address);
     this.#tried.add(this.#address);
     this.#options.onFailure?.(failure);
-    const isRejection = !failure.isFromRoute && rejections.has(failure.code);
+    // In a rolling upgrade, an established stream waits for an upgraded node to return.
+    const isRejection = failure.isOutdated
+      ? !this.#hasBegun
+      : !failure.isFromRoute && rejections.has(failure.code);
     if (isRejection) this.#rejection = failure;
     const isPassOver = this.#untried().length === 0;
     const final = this.#finalFailure(failure, isPassOver);

@@ -536,7 +536,7 @@ export {
   transactionError,
 } from './ops/transaction.js';
 export { stepName } from './ops/transaction-reader.js';
-export type { ChangeKind, GapReason } from './ops/value-enums.js';
+export type { ChangeKind, GapReason, WatchPhase } from './ops/value-enums.js';
 export {
   type Change,
   type ChangePosition,
@@ -556,6 +556,12 @@ export {
   type WatchPart,
   type WatchQuery,
 } from './ops/watch.js';
+export {
+  changeOfValue,
+  hasAllValues,
+  valuesPosition,
+  withoutValuesPosition,
+} from './ops/watch-values.js';
 export { isWildcardTag, wildcardsOf, wildcardTag } from './ops/wildcard-tags.js';
 export { CLIENT_FLAGS } from './session/client-flags.js';
 export {

@@ -111,5 +111,5 @@ export type { HostObserver, ReadConfirmation, SnapshotKind } from './telemetry/o
 export { ProgressMeter } from './telemetry/progress.js';
 export type { HostTracer, WriteTrace } from './telemetry/tracer.js';
 export { SlotHistory } from './watch/slot-history.js';
-export { Watch } from './watch/watch.js';
+export { createWatch, type ValuesWatchPorts } from './watch/values-watch.js';
 export { DecodedEntries, type ReceivedEntry, takeDecoded } from './writes/received-entries.js';

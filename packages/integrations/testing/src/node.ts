@@ -15,6 +15,8 @@ import {
   formatVersionOf,
   isCommandWait,
   missedRead,
+  type Op,
+  OpsEncoder,
   Outcome,
   openPolicy,
   opRule,
@@ -98,7 +100,7 @@ export class TestNode {
       nodes: [],
       access: openPolicy,
     });
-    this.watches = new TestWatches(this.#store);
+    this.watches = new TestWatches(this.#store, (op) => this.#readOwn(op));
     const changes = new KeyChanges(() => this.#store);
     this.channels = new TestChannels(() => this.#store.settings().notifyKeyspaceEvents, changes);
     this.waiters = new TestWaiters(this.#store, changes, () => this.#clusterTimeMs());
@@ -334,6 +336,14 @@ export class TestNode {
     }
     const { revision } = this.#store.stats();
     return [{ ...response, code: Code.OK, revision, results }];
+  }
+
+  #readOwn(op: Op): ReadResult {
+    const encoder = new OpsEncoder();
+    encoder.add(op);
+    const decoded = decodeOps(encoder.finish(undefined), { kind: 'read', limits: this.#limits });
+    this.expire();
+    return this.#result(decoded.kind === 'rejected' ? undefined : decoded.ops[0]);
   }
 
   #result(op: DecodedOp | undefined): ReadResult {

@@ -8,8 +8,16 @@ import type {
 import {
   type Change,
   type ChangePosition,
+  changeOfValue,
   clusterMarker,
+  decodeScanPage,
+  hasAllValues,
+  type Op,
+  opFor,
+  type ReadResult,
+  valuesPosition,
   type WatchPart,
+  type WatchPhase,
   type WatchQuery,
 } from '@cashe/codec';
 import { realTimers } from '@cashe/engine/api';
@@ -29,13 +37,15 @@ interface History {
 
 export class TestWatches implements StreamConnector<WatchQuery, WatchPart> {
   readonly #store: StateMachine;
+  readonly #read: (op: Op) => ReadResult;
   readonly #history: History = { changes: [], start: { revision: 0, ordinal: 0 } };
   readonly #open: Set<TestWatch> = new Set();
   /** Set while the cluster is stopped; new watches fail with it. */
   #failure: StreamFailure | undefined;
 
-  constructor(store: StateMachine) {
+  constructor(store: StateMachine, read: (op: Op) => ReadResult) {
     this.#store = store;
+    this.#read = read;
     store.watchChanges({
       wants: () => 'withPrevious',
       changed: (change) => {
@@ -47,12 +57,13 @@ export class TestWatches implements StreamConnector<WatchQuery, WatchPart> {
   }
 
   open(_: unknown, query: WatchQuery, handler: StreamHandler<WatchPart>): StreamAttempt {
-    const { revision } = this.#store.stats();
     const given = query.positions.find(({ group }) => group === 0);
-    const head = { revision: revision + 1, ordinal: 0 };
+    const head = this.#head();
     const isAhead = given !== undefined && isBefore(head, given);
     const position = given === undefined || isAhead ? head : given;
-    const watch = new TestWatch({ query, handler, position, isAhead }, this.#history, () => {
+    const current = () => ({ values: this.#valuesOf(query), position: this.#head() });
+    const watched = { query, handler, position, isAhead, current };
+    const watch = new TestWatch(watched, this.#history, () => {
       this.#open.delete(watch);
     });
     this.#open.add(watch);
@@ -60,6 +71,22 @@ export class TestWatches implements StreamConnector<WatchQuery, WatchPart> {
     const failure = this.#failure ?? streamFailureOf(watchRequestError(query, CLUSTER_ID));
     if (failure !== undefined) watch.end(failure);
     return watch;
+  }
+
+  #head(): ChangePosition {
+    return { revision: this.#store.stats().revision + 1, ordinal: 0 };
+  }
+
+  #valuesOf(query: WatchQuery): Change[] {
+    const values: Change[] = [];
+    const { end, keysOnly, prefix } = query;
+    for (let start: string | undefined = query.start ?? ''; start !== undefined; ) {
+      const scan = opFor.scan(prefix, { start, end, keysOnly, collections: true });
+      const { cursor, keys } = decodeScanPage(this.#read(scan).value);
+      values.push(...keys.map(changeOfValue));
+      start = cursor && Buffer.from(cursor).toString();
+    }
+    return values.filter(({ key }) => isIn(query, Buffer.from(key).toString()));
   }
 
   /** Fails all current and new watches with `failure`, until it is called with undefined. */
@@ -75,6 +102,8 @@ interface Watched {
   position: ChangePosition;
   /** The query's position is one that the cluster has not reached, which is reported as a gap. */
   readonly isAhead: boolean;
+  /** Reads the watched keys, all at one position. */
+  current(): { readonly values: readonly Change[]; readonly position: ChangePosition };
 }
 
 class TestWatch implements StreamAttempt {
@@ -135,8 +164,14 @@ class TestWatch implements StreamAttempt {
     const { changes: all, start } = this.#history;
     if (isBefore(position, start) || (isAhead && !this.#hasBegun)) {
       if (isBefore(position, start)) this.#watched.position = start;
-      this.#send([], { group: 0, reason: this.#hasBegun ? 'overflow' : 'compacted' });
+      const gap = { group: 0, reason: this.#hasBegun ? 'overflow' : 'compacted' } as const;
+      if (query.currentValues) this.#sendValues(gap);
+      else this.#send([], gap);
       this.wake();
+      return;
+    }
+    if (query.currentValues && !this.#hasBegun && !hasAllValues(query.positions)) {
+      this.#sendValues(undefined);
       return;
     }
     const unseen = all.filter((change) => !isBefore(change, position));
@@ -152,11 +187,22 @@ class TestWatch implements StreamAttempt {
     this.#send(events, undefined);
   }
 
-  #send(changes: readonly Change[], gap: WatchPart['gap']): void {
+  #sendValues(gap: WatchPart['gap']): void {
+    const { position, values } = this.#watched.current();
+    this.#watched.position = position;
+    this.#send([], gap, 'begin');
+    if (values.length > 0) this.#send(values, undefined, 'values');
+    this.#send([], undefined, 'complete');
+  }
+
+  #send(changes: readonly Change[], gap: WatchPart['gap'], phase: WatchPhase = 'changes'): void {
     const { handler, position, query } = this.#watched;
     const marker = query.clusterId ? [] : [clusterMarker(CLUSTER_ID)];
     this.#hasBegun = true;
-    handler.onPart({ changes, positions: [{ ...position, group: 0 }, ...marker], gap });
+    const isComplete = phase === 'complete' || phase === 'changes';
+    const progress = query.currentValues ? [valuesPosition(isComplete)] : [];
+    const positions = [{ ...position, group: 0 }, ...progress, ...marker];
+    handler.onPart({ changes, positions, gap, ...(query.currentValues && { phase }) });
   }
 }
 

@@ -42,6 +42,7 @@ const argumentsOf = {
   ...{ addSource: [], clear: [], count: [], scan: [], watch: [], keys: [], entries: [] },
   ...{ set: ['k', 'v'], publish: ['k', 'v'], increment: ['k', 1], setLoaded: ['k', 'v', 't'] },
   register: ['k', 'v'],
+  live: [],
   ...{ setMany: [{ k: 'v' }], getMany: [['k']], deleteMany: [['k']], invalidateTags: [['t']] },
   ...{ cached: ['k', run], getOrSet: ['k', run], getOrSetMany: [['k'], run] },
   ...{ withLock: ['k', run], elect: ['k', run], transaction: [{ then: [{ get: 'k' }] }] },

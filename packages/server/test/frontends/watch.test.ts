@@ -1,11 +1,12 @@
 // Every frontend delivers the same changes, once each and in order, even when nodes stop. Uses
 // three real nodes with three shards.
 import { type Cashe, connect, type WatchEvent, type Watching } from '@cashe/client';
-import { KVClient, WatchRequest, type WatchResponse } from '@cashe/proto';
+import { ChangeKind, KVClient, WatchPhase, WatchRequest, type WatchResponse } from '@cashe/proto';
 import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { RunningNode } from '../../src/index.js';
 import { Messages } from '../support/api-fixture.js';
+import { until } from '../support/until.js';
 import { RestNodes, urlOf } from './rest/support/rest-nodes.js';
 
 const places = new RestNodes();
@@ -111,6 +112,80 @@ describe('a watch by the SDK', () => {
   });
 });
 
+describe('a watch with current values', () => {
+  async function untilComplete(request: object): Promise<object[]> {
+    const changes: object[] = [];
+    for await (const response of cashe.grpc.kv.watch({ ...request, currentValues: true })) {
+      changes.push(...response.changes.map((one) => ({ ...one, value: one.value.toString() })));
+      if (response.phase === WatchPhase.COMPLETE) return changes;
+    }
+    throw new Error('the watch ended before its marker');
+  }
+
+  it('sends the keys of its range, with their TTLs and types', async () => {
+    await cashe.setMany({ 'now/a': '1', 'now/ab': '2', 'now/hh': '3', 'now/z': '4', nox: '5' });
+    await cashe.touch('now/a', { ttlMs: 60_000 });
+    await cashe.commands.hset('now/h', { field: 'x' });
+    const ttlMs = expect.any(Number);
+    const a = { kind: ChangeKind.SET, key: 'now/a', value: '1', version: 1, ttlMs };
+    const hash = { kind: ChangeKind.COLLECTION, key: 'now/h', type: 'hash' };
+    expect(await untilComplete({ key: 'now/a' })).toMatchObject([a]);
+    expect(await untilComplete({ key: 'now/h' })).toMatchObject([hash]);
+    expect(await untilComplete({ key: 'now/' })).toEqual([]);
+    expect(await untilComplete({ prefix: 'now/', start: 'now/ab', end: 'now/hh' })).toMatchObject([
+      { key: 'now/ab', value: '2' },
+      hash,
+    ]);
+    for (const keys of [{ key: 'now/z' }, { prefix: 'now/z' }]) {
+      expect(await untilComplete({ ...keys, keysOnly: true })).toMatchObject([{ value: '' }]);
+    }
+  });
+
+  it('fills a live map from several pages, while its keys change', async () => {
+    const counts = cashe.namespace<number>('counts');
+    await counts.setMany(Array.from({ length: 5_000 }, (_, at) => [`${at}`, 0] as const));
+    const writes = (async () => {
+      for (let at = 1; at <= 30; at++) await counts.setMany({ 1: at, 999: at });
+    })();
+    await using map = await counts.live();
+    expect([map.size, map.isLive]).toEqual([5_000, true]);
+    await writes;
+    await counts.delete('7');
+    await until(() => !map.has('7') && map.get('1') === 30 && map.get('999') === 30);
+  });
+});
+
+describe('a value that does not decode', () => {
+  it('is reported for its key, and ends no watch, listing or live map', async () => {
+    const reported: unknown[] = [];
+    const typed = cashe.namespace('typo', { onInvalidValue: ({ key }) => reported.push(key) });
+    await typed.set('a', 1);
+    await using watch = typed.watch({ previousValues: true });
+    await using plain = cashe.watch({ prefix: 'typo:' });
+    await using map = await typed.live();
+    await Promise.all([watch.ready, plain.ready]);
+    await cashe.set('typo:a', Uint8Array.of(255));
+    const error = { code: 'INVALID_VALUE', key: 'typo:a' };
+    expect(await take(watch, 1)).toMatchObject([{ kind: 'invalid', key: 'a', error }]);
+    expect(await take(plain, 1)).toMatchObject([{ kind: 'invalid', error: { key: 'typo:a' } }]);
+    await typed.set('b', 2);
+    await take(watch, 1);
+    await until(() => map.has('b') && !map.has('a'));
+    expect([...map.errors]).toMatchObject([['a', error]]);
+
+    const [listed, scanned] = [[], []];
+    for await (const entry of typed.entries()) listed.push(entry);
+    for await (const entry of cashe.scan({ prefix: 'typo:' })) scanned.push(entry);
+    expect([listed, reported]).toEqual([[['b', 2]], ['typo:a', 'typo:a', 'typo:a']]);
+    expect([scanned[0].error.key, scanned[1].value]).toEqual(['typo:a', '2']);
+    expect(() => scanned[0].value).toThrow('not UTF-8');
+
+    await typed.set('a', 3);
+    expect(await take(watch, 1)).toMatchObject([{ value: 3, previousValue: undefined }]);
+    await until(() => map.get('a') === 3 && map.errors.size === 0);
+  });
+});
+
 describe('a watch over gRPC', () => {
   it('rejects the positions of another cluster, although no cluster_id is set', async () => {
     const other = await places.one({ id: 'other' });
@@ -158,7 +233,7 @@ describe('a watch over REST', () => {
     }
   }
 
-  async function until(lines: AsyncGenerator<string>, start: string): Promise<string> {
+  async function lineAfter(lines: AsyncGenerator<string>, start: string): Promise<string> {
     for (;;) {
       const { done, value } = await lines.next();
       if (done) throw new Error(`the stream ended before ${start}`);
@@ -170,17 +245,43 @@ describe('a watch over REST', () => {
     const [first, second] = nodes.map((node) => urlOf(node, '/v1/watch?prefix=rest/'));
     const here = new AbortController();
     const one = linesOf(await fetch(first ?? '', { signal: here.signal }));
-    await until(one, 'id: ');
+    await lineAfter(one, 'id: ');
     await cashe.set('rest/a', '1');
-    const id = await until(one, 'id: ');
-    expect(await until(one, 'event: ')).toBe('set');
-    expect(JSON.parse(await until(one, 'data: '))).toMatchObject({ key: 'rest/a', value: 'MQ==' });
+    const id = await lineAfter(one, 'id: ');
+    expect(await lineAfter(one, 'event: ')).toBe('set');
+    expect(JSON.parse(await lineAfter(one, 'data: '))).toMatchObject({
+      key: 'rest/a',
+      value: 'MQ==',
+    });
     here.abort();
     await cashe.delete('rest/a');
     const there = new AbortController();
     const headers = { 'last-event-id': id };
     const other = linesOf(await fetch(second ?? '', { headers, signal: there.signal }));
-    expect(await until(other, 'event: ')).toBe('delete');
+    expect(await lineAfter(other, 'event: ')).toBe('delete');
+    there.abort();
+  });
+
+  it('begins with the current values, and resumes without them', async () => {
+    await cashe.set('first/a', '1');
+    const [first, second] = nodes.map((node) =>
+      urlOf(node, '/v1/watch?prefix=first/&current_values=true'),
+    );
+    const [here, there] = [new AbortController(), new AbortController()];
+    const one = linesOf(await fetch(first, { signal: here.signal }));
+    expect([await lineAfter(one, 'event: '), await lineAfter(one, 'event: ')]).toEqual([
+      'begin',
+      'set',
+    ]);
+    const id = await lineAfter(one, 'id: ');
+    expect(await lineAfter(one, 'event: ')).toBe('complete');
+    here.abort();
+    await cashe.delete('first/a');
+    const headers = { 'last-event-id': id };
+    const other = linesOf(await fetch(second, { headers, signal: there.signal }));
+    // The new stream's ids must record the complete values too.
+    expect(await lineAfter(other, 'id: ')).toContain('4294967294.2.0');
+    expect(await lineAfter(other, 'event: ')).toBe('delete');
     there.abort();
   });
 
@@ -188,12 +289,12 @@ describe('a watch over REST', () => {
     const url = urlOf(nodes[0], '/v1/watch?key=rest/large&previous_values=true');
     const here = new AbortController();
     const lines = linesOf(await fetch(url, { signal: here.signal }));
-    await until(lines, 'id: ');
+    await lineAfter(lines, 'id: ');
     let previous: string | undefined;
     for (const length of [200_000, 98_304, 0]) {
       const value = Buffer.from(Array.from({ length }, (_, at) => at % 251));
       await cashe.set('rest/large', value, { ttlMs: 60_000 });
-      expect(JSON.parse(await until(lines, 'data: '))).toEqual({
+      expect(JSON.parse(await lineAfter(lines, 'data: '))).toEqual({
         key: 'rest/large',
         revision: expect.any(Number),
         value: value.toString('base64'),

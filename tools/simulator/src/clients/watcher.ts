@@ -1,15 +1,25 @@
 /**
  * A client that watches one key or all. Like the SDK, it resumes from its last position on another
- * node when the stream ends or goes silent. Every event is checked against the log.
+ * node when the stream ends or goes silent. Every event is checked against the log. A watcher with
+ * `fronts` also asks for the current values.
  */
-import { decodeWatchPart, type GroupPosition, type WatchPart } from '@cashe/codec';
-import { Watch } from '@cashe/host';
+import {
+  decodeWatchPart,
+  type GroupPosition,
+  type ReadResult,
+  valuesPosition,
+  type WatchPart,
+  withoutValuesPosition,
+} from '@cashe/codec';
+import { createWatch, type ValuesWatchPorts } from '@cashe/host';
 import type { SeededRandom } from '../environment/random.js';
+import { ValuesCheck } from '../invariants/values-check.js';
 import { WatchCheck } from '../invariants/watch-check.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
 import { SimulationFailure } from '../run/failure.js';
 import type { World } from '../run/world.js';
 import { OPERATOR } from './principals.js';
+import type { UnaryFronts } from './unary-client.js';
 
 /** A node sends a watch message at least every 5 s, so longer silence means a dead connection. */
 const SILENCE_MS = 6_000;
@@ -18,12 +28,17 @@ const RECONNECT_MS_MAX = 500;
 const AWAY_MS_MAX = 4_000;
 /** A higher revision marks a group that has no watched keys left. */
 const REVISION_MAX = 2 ** 52;
+/** Small, so that even a few keys need several pages. */
+const KEYS_PER_PAGE = 3;
+const READ_MS = 1_000;
 
 export class Watcher {
   readonly #world: World;
   readonly #name: string;
   readonly #random: SeededRandom;
   readonly #key: string | undefined;
+  readonly #fronts: UnaryFronts | undefined;
+  readonly #values: ValuesCheck;
   readonly #checks = new Map<number, WatchCheck>();
   /** The latest position in each group, which the watcher resumes from. */
   readonly #positions = new Map<number, GroupPosition>();
@@ -36,11 +51,13 @@ export class Watcher {
   #receivedAtMs = 0;
   #isOver = false;
 
-  constructor(world: World, name: string, key: string | undefined) {
+  constructor(world: World, name: string, key: string | undefined, fronts?: UnaryFronts) {
     this.#world = world;
     this.#name = name;
     this.#random = world.random.fork();
     this.#key = key;
+    this.#fronts = fronts;
+    this.#values = new ValuesCheck(world, name, key);
   }
 
   start(): void {
@@ -56,6 +73,7 @@ export class Watcher {
 
   /** Whether the watcher has received every change up to the given revision of each shard. */
   isPast(revisions: ReadonlyMap<number, number>): boolean {
+    if (this.#fronts !== undefined && !this.#values.isComplete) return false;
     return this.#world.groups.withKeys.every(({ group }) => {
       const revision = revisions.get(group);
       if (this.#startRevisions === undefined) return false;
@@ -137,8 +155,15 @@ export class Watcher {
       if (network.isCut(node.nodeId, this.#name)) return;
       time.after(0, () => connection === this.#connection && run());
     };
+    const currentValues = this.#fronts !== undefined;
+    if (currentValues && this.#random.chance(0.7)) {
+      // Gaps are too rare to test the values, so pretend that the stream broke during them.
+      const incomplete = valuesPosition(false);
+      this.#positions.set(incomplete.group, incomplete);
+    }
     const positions = [...this.#positions.values()];
-    const watch = new Watch(
+    const range = { prefix: this.#key ?? '', isKey: this.#key !== undefined };
+    const watch = createWatch(
       {
         clock: { nowMs: () => time.nowMs, wallMs: () => time.nowMs },
         scheduler: { after, defer: (run) => void after(0, run), every: unused },
@@ -148,12 +173,15 @@ export class Watcher {
         onTopology: (listener) => calls.onTopology(listener),
         unsent: node.load,
         read: (batch, origin, done) => calls.read(batch, origin, done),
+        readOp: this.#readerAt(node),
+        pageKeysMax: KEYS_PER_PAGE,
       },
-      { prefix: this.#key ?? '', isKey: this.#key !== undefined, previousValues: false, positions },
+      { ...range, previousValues: false, currentValues, positions },
       OPERATOR,
       {
         send: (part, taken) => {
-          toClient(() => this.#onPart(part));
+          const { index } = this.#world.groups.overall;
+          toClient(() => this.#onPart(part, index));
           if (connection === this.#connection) after(0, taken);
           else watch.stop();
         },
@@ -163,7 +191,21 @@ export class Watcher {
     watch.start();
   }
 
-  #onPart(bytes: Uint8Array): void {
+  #readerAt(node: SimulatedNode): ValuesWatchPorts['readOp'] {
+    return (op, done) => {
+      const caller = {
+        deadlineMs: this.#world.time.nowMs + READ_MS,
+        isStale: false,
+        onWritten: () => done(new Error('a read got a write response')),
+        onRead: (_: number, result: ReadResult) => done(result),
+        onFailed: (_: number, error: Error) => done(error),
+      };
+      this.#fronts?.coreOf(node)?.submit(caller, op, 0);
+    };
+  }
+
+  /** `index` is `Groups.overall.index` when the node sent the response. */
+  #onPart(bytes: Uint8Array, index: number): void {
     this.#receivedAtMs = this.#world.time.nowMs;
     const part = decodeWatchPart(bytes);
     const { changes, gap } = part;
@@ -172,8 +214,8 @@ export class Watcher {
     if (changes.length > 0)
       this.#world.trace(() => `${this.#name} receives changes: ${changes.length}`);
     try {
-      for (const position of part.positions) {
-        this.#positions.set(position.group, position);
+      for (const position of part.positions) this.#positions.set(position.group, position);
+      for (const position of withoutValuesPosition(part.positions)) {
         if (position.revision <= REVISION_MAX) this.#checkOf(position.group).take(part, position);
       }
       if (gap === undefined) {
@@ -182,6 +224,7 @@ export class Watcher {
         );
       }
       this.#checkOrder(part);
+      this.#values.take(part, index);
     } catch (error) {
       if (!(error instanceof SimulationFailure)) throw error;
       this.#world.fail(error);

@@ -38,6 +38,20 @@ export const watchMutants: readonly Mutant[] = [
     put: 'return true;',
   },
   {
+    name: 'watch-values-run-ahead',
+    breaks: 'a watch sends a current value before the older changes of its key',
+    test: 'with current values never goes back, and misses nothing',
+    find: 'this.#watch.catchUp(() => (this.#page === page ? this.#sendPage(page) : this.#next()));',
+    put: 'if (this.#page === page) this.#sendPage(page); else this.#next();',
+  },
+  {
+    name: 'watch-values-lag',
+    breaks: 'a watch sends a current value after a newer change of its key',
+    test: 'with current values never goes back, and misses nothing',
+    find: 'this.#page?.values.delete(idOf(key));',
+    put: 'void key;',
+  },
+  {
     name: 'watch-after-revocation',
     breaks: 'a watch continues after its permission is revoked',
     test: 'end it when revoked, before another change is delivered',

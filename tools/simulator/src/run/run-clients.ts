@@ -8,7 +8,7 @@ import { CommandClient } from '../clients/command-client.js';
 import { Counter } from '../clients/counter.js';
 import { DirectReader } from '../clients/direct-reader.js';
 import { PipeliningClient } from '../clients/pipelining-client.js';
-import { PIPELINING, RANGES } from '../clients/principals.js';
+import { OPERATOR, PIPELINING, RANGES } from '../clients/principals.js';
 import { RangeClient } from '../clients/range-client.js';
 import { RogueClient } from '../clients/rogue-client.js';
 import { SpanClient } from '../clients/span-client.js';
@@ -50,12 +50,10 @@ export class RunClients {
       return new UnaryClient(world, name, fronts, () => random.pick(world.nodes));
     });
     const watchers = Array.from({ length: world.swarm.watcherCount }, (_, index) => `w${index}`);
+    const watchFronts = new UnaryFronts(world, OPERATOR.principal);
     this.#watchers = watchers.map((name, index) => {
-      return new Watcher(
-        world,
-        name,
-        index < world.swarm.keyWatcherCount ? `k${index}` : undefined,
-      );
+      const key = index < world.swarm.keyWatcherCount ? `k${index}` : undefined;
+      return new Watcher(world, name, key, index % 2 === 1 ? watchFronts : undefined);
     });
     const transactors = Array.from({ length: world.swarm.transactorCount }, (_, index) => {
       const client = new SimClient(world, `t${index}`, endpoints, endpoints.length);

@@ -13,7 +13,7 @@ import {
 import { type CasheError, invalid, type Time } from '@cashe/engine/api';
 import { over } from '../../calls/iterators.js';
 import type { ValueFormat } from '../../calls/values.js';
-import type { Convert } from '../../keys/conversions.js';
+import { type Convert, unlessInvalid } from '../../keys/conversions.js';
 import type { WatchEvent, Watching, WatchOptions } from '../options.js';
 
 export interface WatchReceiver {
@@ -170,24 +170,22 @@ export class KeyWatch<V> implements Watching<V> {
   #give({ position, event }: Waiting, taker: Taker<V>): void {
     this.#oldPosition = undefined;
     this.#taken.set(position.group, position);
-    try {
-      taker.resolve({ value: event.kind === 'gap' ? event : this.#eventOf(event), done: false });
-    } catch (error) {
-      // A conversion error ends the watch. Its position is after the event, so a resume skips it.
-      taker.reject(error);
-      this.#source.end();
-    }
+    taker.resolve({ value: event.kind === 'gap' ? event : this.#eventOf(event), done: false });
   }
 
   #eventOf(change: Change): WatchEvent<V> {
     const { kind, previousRevision, previousValue, revision, ttlMs, value, version } = change;
     const { convert } = this.#options;
     const key = Buffer.from(change.key).toString();
-    const before = previousValue && convert(key, previousValue);
+    const before = previousValue && unlessInvalid(convert, key, previousValue);
     const changed = { key, revision, previousRevision, previousValue: before };
     if (kind !== 'set') return { kind, ...changed };
-    const event = { kind, ...changed, value: convert(key, value), version, ttlMs };
-    return change.type === undefined ? event : { ...event, type: change.type };
+    try {
+      const event = { kind, ...changed, value: convert(key, value), version, ttlMs };
+      return change.type === undefined ? event : { ...event, type: change.type };
+    } catch (error) {
+      return { kind: 'invalid', ...changed, error: error as CasheError };
+    }
   }
 }
 

@@ -6,9 +6,11 @@ import type { Core } from '@cashe/engine';
 import type { Time } from '@cashe/engine/api';
 import type { ValueFormat } from '../../calls/values.js';
 import type { Convert } from '../../keys/conversions.js';
-import type { Watching, WatchOptions } from '../options.js';
+import type { LiveMap, Watching, WatchOptions } from '../options.js';
+import type { StreamFailure } from '../ports.js';
 import type { StreamOptions, StreamPorts } from '../resuming-stream.js';
 import { Streams } from '../streams.js';
+import { type MapSource, WatchedMap } from './live-map.js';
 import { KeyWatch, queryOf, type WatchReceiver, type WatchStream } from './watch.js';
 
 interface WatchPorts extends StreamPorts<WatchQuery, WatchPart> {
@@ -42,6 +44,14 @@ export class Watches {
     });
   }
 
+  /** Resolves once the map has all values of the keys with `prefix`. */
+  async openMap<V>(prefix: string, source: MapSource<V>): Promise<LiveMap<V>> {
+    const query = { prefix, previousValues: false, currentValues: true, positions: [] };
+    const map = new WatchedMap(source, this.#time, (...rest) => this.openParts(query, ...rest));
+    await map.ready;
+    return map;
+  }
+
   /**
    * Starts a watch that passes the nodes' responses to `receiver` unconverted. The watch may end
    * synchronously. Without a `clusterId` in the query, it watches the client's cluster.
@@ -64,6 +74,8 @@ export class Watches {
           clusterId = query.clusterId || ownClusterId;
           return { ...query, positions: [...positions.values()], clusterId };
         },
+        failureIn: ({ phase }, address) =>
+          query.currentValues && phase === undefined ? outdated(address) : undefined,
         onPart(part) {
           for (const position of part.positions) positions.set(position.group, position);
           const shown = owesGap ? withGap(part) : part;
@@ -88,6 +100,11 @@ export class Watches {
   end(): void {
     this.#streams.end();
   }
+}
+
+function outdated(address: string): StreamFailure {
+  const message = `${address} cannot begin a watch with the current values: upgrade it to 0.16`;
+  return { code: 'UNAVAILABLE', message, isOutdated: true };
 }
 
 function byGroup(position: GroupPosition): [number, GroupPosition] {

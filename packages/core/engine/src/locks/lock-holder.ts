@@ -17,7 +17,8 @@ export interface HolderState {
 export type LockEvent<V> =
   | { readonly kind: 'set'; readonly revision: number; readonly value: V }
   | { readonly kind: Exclude<ChangeKind, 'set'>; readonly revision: number }
-  | { readonly kind: 'gap' };
+  | { readonly kind: 'gap' }
+  | { readonly kind: 'invalid'; readonly revision: number };
 
 /** What locks need of a watch on their key. See `Watching`. */
 export interface LockWatch<V> extends AsyncIterable<LockEvent<V>> {
@@ -48,7 +49,7 @@ export async function* followHolder(
     for await (const event of changes) {
       if (event.kind !== 'gap' && event.revision <= seen.revision) continue;
       const { holder } = seen;
-      seen = event.kind === 'gap' ? await read() : stateAfter(event);
+      seen = event.kind === 'gap' || event.kind === 'invalid' ? await read() : stateAfter(event);
       // An aborted read returns no holder, which must not be reported as "no leader".
       if (stop.aborted) return;
       // Renewals rewrite the same value, and are not a change of leader.

@@ -33,14 +33,16 @@ import { BARRIER } from '../reads/reads.js';
 import { type Changes, GroupWatch, type GroupWatchPorts, type Next } from './group-watch.js';
 import type { Prerequisite, SlotHistory } from './slot-history.js';
 
-interface WatchSink {
+export interface WatchSink {
   /** Sends an encoded WatchResponse, and calls `taken` once the watcher has accepted it. */
   send(part: Uint8Array, taken: () => void): void;
+  /** Called once, when all groups have started and their positions have been sent. */
+  established?(): void;
   /** Ends the watch with an error. Nothing is sent afterwards. */
   end(code: Code, message: string): void;
 }
 
-interface WatchPorts {
+export interface WatchPorts {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** The groups that may currently own `slot`, or any slot if it is undefined. */
@@ -112,6 +114,22 @@ export class Watch {
     this.#isOver = true;
     this.#unsubscribe?.();
     for (const group of this.#groups.values()) group.stop();
+  }
+
+  /**
+   * Calls `done` once the watcher has accepted every change that was committed before this call.
+   * The watch must be established.
+   */
+  catchUp(done: () => void): void {
+    const asked = new Map(this.#groups);
+    const sources = Array.from(asked.keys(), (group) => ({ group, id: Infinity }));
+    this.#afterSources(sources, () => {
+      // Keys may have moved to a group that this node has learned of only meanwhile.
+      this.#follow();
+      const hasNew = [...this.#groups].some(([group, watch]) => asked.get(group) !== watch);
+      if (hasNew) this.catchUp(done);
+      else done();
+    });
   }
 
   /** The history of the watched slots. */
@@ -383,6 +401,7 @@ export class Watch {
     this.#sendPositions();
     for (const group of [...this.#groups.values()]) group.go();
     this.#follow();
+    this.#sink.established?.();
   }
 
   #queuePosition(group: number, position: ChangePosition): void {

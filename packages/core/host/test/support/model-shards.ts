@@ -1,12 +1,14 @@
 /**
- * Shards without Raft, which split, merge and answer watch queries from a complete history. A run
- * takes milliseconds, so a test can try thousands of orders of events.
+ * Shards without Raft, which split, merge and answer watch queries and reads. A run takes
+ * milliseconds, so a test can try thousands of orders of events.
  */
 import {
   Code,
   decodeChangesQuery,
   decodeOps,
+  decodeScanRange,
   deriveLimits,
+  encodeScanPage,
   encodeWatchPart,
   slotOfKey,
 } from '@cashe/codec';
@@ -22,6 +24,8 @@ export class ModelShards {
   histories = [];
   /** Each key is a counter. */
   counts = new Map();
+  /** Each key's changes, in all shards. */
+  #changes = new Map();
   #shards = [];
   #owners = new Map();
   /** What is left of the running split or merge. */
@@ -38,16 +42,37 @@ export class ModelShards {
     for (const key of keys) {
       this.#owners.set(key, this.#table.state.slots[slotOfKey(key)]);
       this.counts.set(key, 0);
+      this.#changes.set(key, [{ kind: 'delete' }]);
     }
   }
 
-  write(key) {
+  get isResharding() {
+    return this.#steps.length > 0;
+  }
+
+  has(key) {
+    return this.#changes.get(key).at(-1).kind === 'set';
+  }
+
+  /** Whether the key was absent at some time after its first `count` changes. */
+  wasAbsentSince(key, count) {
+    return this.#changes.get(key).some(({ kind }, at) => at >= count && kind === 'delete');
+  }
+
+  /** A shard drops its history, so that watchers that lag get a gap. */
+  forget() {
+    const shard = this.#random.pick(this.#shards);
+    shard.forgotten = shard.changes.splice(0).at(-1) ?? shard.forgotten;
+  }
+
+  write(key, kind = 'set') {
     const shard = this.#shards[this.#owners.get(key)];
     const version = this.counts.get(key) + 1;
     this.counts.set(key, version);
     const place = { revision: ++shard.revision, ordinal: 0, previousRevision: 0 };
-    const change = { kind: 'set', key: Buffer.from(key), value: Buffer.alloc(0), version };
+    const change = { kind, key: Buffer.from(key), value: Buffer.alloc(0), version };
     shard.changes.push({ ...change, ...place, name: key });
+    this.#changes.get(key).push(shard.changes.at(-1));
     for (const poll of shard.polls.splice(0)) poll();
   }
 
@@ -90,6 +115,7 @@ export class ModelShards {
           return () => listeners.delete(listener);
         },
         read: (batch, _, done) => this.#later(() => this.#read(batch, done)),
+        readOp: (op, done) => this.#later(() => this.#readOp(node, op, done)),
       },
     };
     return node;
@@ -139,17 +165,36 @@ export class ModelShards {
     let isAnswered = false;
     const poll = (mayWait = true) => {
       if (isAnswered) return;
-      const changes = shard.changes.filter(isDue);
-      if (mayWait && changes.length === 0) return shard.polls.push(poll);
+      const isGap = after && shard.forgotten && !isBefore(shard.forgotten, after);
+      const changes = isGap ? [] : shard.changes.filter(isDue);
+      if (mayWait && changes.length === 0 && !isGap) return shard.polls.push(poll);
       isAnswered = true;
       const [next] = changes.splice(this.#random.pick([1, 100]));
       const positions = [{ group, revision: next?.revision ?? shard.revision + 1, ordinal: 0 }];
-      const part = encodeWatchPart({ changes, positions, gap: undefined });
+      const gap = isGap ? { group, reason: 'overflow' } : undefined;
+      const part = encodeWatchPart({ changes, positions, gap });
       const results = [{ found: true, value: part, version: shard.reshard }];
       this.#later(() => done({ code: Code.OK, results }));
     };
     poll(waitMs > 0);
     if (!isAnswered) this.#time.after(this.#random.below(waitMs), () => poll(false));
+  }
+
+  /** Serves a get, or a page of two keys. */
+  #readOp(node, op, done) {
+    if (this.#random.chance(0.1)) return done(new Error('no leader'));
+    // A node can read from a shard only after its leader has reported it.
+    node.reportedCount = this.#shards.length;
+    const start = op.kind === 'get' ? '' : Buffer.from(decodeScanRange(op.value).start).toString();
+    const keys = [...this.#changes.keys()]
+      .filter((key) => key.startsWith(op.key) && key >= start && this.has(key))
+      .map((key) => ({ ...this.#changes.get(key).at(-1), isFolder: false }));
+    const [next] = keys.splice(2);
+    const result =
+      op.kind === 'get'
+        ? { ...keys[0], found: keys.length > 0 }
+        : { value: encodeScanPage({ keys, cursor: next?.key }) };
+    this.#later(() => done(result));
   }
 
   #later(run) {

@@ -6,12 +6,13 @@ import {
   type GapReason,
   type GroupPosition,
   type Origin,
+  type WatchPart,
   type WatchQuery,
 } from '@cashe/codec';
 import { anonymous } from '../../../../server/test/support/origins.js';
 import { Quotas } from '../../src/access/quotas.js';
 import { SlotHistory } from '../../src/watch/slot-history.js';
-import { Watch } from '../../src/watch/watch.js';
+import { createWatch } from '../../src/watch/values-watch.js';
 import type { HostCluster } from './host-cluster.js';
 import type { SimNode } from './sim-node.js';
 
@@ -26,17 +27,20 @@ export class Watcher {
   parts = 0;
   /** While true, responses are recorded but not acknowledged, so the watch sees a slow reader. */
   isHeld = false;
+  /** How long the watcher takes to accept a response. */
+  acceptMs = 0;
   /** Holds only the next response that has a change of this key. */
   heldKey: string | undefined;
   /** The quota on unsent output, which watchers may share. */
   unsent: Quotas = new Quotas('untakenBytes', () => UNSENT_BYTES_MAX);
+  onPart: ((part: WatchPart) => void) | undefined;
   readonly #positions = new Map<number, GroupPosition>();
   #begun: readonly GroupPosition[] = [];
   readonly #held: (() => void)[] = [];
   readonly #sim: HostCluster;
   readonly #origin: Origin;
   readonly #query: Omit<WatchQuery, 'positions'>;
-  #watch: Watch | undefined;
+  #watch: ReturnType<typeof createWatch> | undefined;
 
   constructor(
     sim: HostCluster,
@@ -69,7 +73,7 @@ export class Watcher {
   start(node: SimNode): void {
     this.stop();
     const { time } = this.#sim;
-    const watch: Watch = new Watch(
+    const watch = createWatch(
       {
         clock: { nowMs: () => time.nowMs, wallMs: () => time.nowMs },
         scheduler: {
@@ -84,6 +88,7 @@ export class Watcher {
         slotHistory: () => node.calls?.slotHistory() ?? SlotHistory.unsplit(),
         onTopology: (listener) => node.calls?.onTopology(listener) ?? (() => undefined),
         unsent: this.unsent,
+        readOp: (op, done) => node.calls.readOp(op, done),
         read: (batch, origin, done) => {
           // A crashed node never responds.
           if (node.calls !== undefined) node.calls.read(batch, origin, done);
@@ -94,14 +99,14 @@ export class Watcher {
       {
         send: (part, taken) => {
           const known = this.changes.length;
-          if (watch !== this.#watch) return;
+          if (watch !== this.#watch) return taken();
           this.#take(part);
           const hasKey =
             this.heldKey !== undefined &&
             this.texts.slice(known).some((text) => text.includes(` ${this.heldKey}=`));
           if (hasKey) this.heldKey = undefined;
           if (this.isHeld || hasKey) this.#held.push(taken);
-          else time.at(time.nowMs, taken);
+          else time.at(time.nowMs + this.acceptMs, taken);
         },
         end: (code, message) => {
           if (watch === this.#watch) this.ends.push({ code, message });
@@ -142,7 +147,9 @@ export class Watcher {
   }
 
   #take(bytes: Uint8Array): void {
-    const { changes, gap, positions } = decodeWatchPart(bytes);
+    const part = decodeWatchPart(bytes);
+    const { changes, gap, positions } = part;
+    this.onPart?.(part);
     this.parts += 1;
     this.receivedAtMs = this.#sim.time.nowMs;
     if (gap !== undefined) this.gaps.push(gap.reason);

@@ -150,6 +150,15 @@ const cases: Readonly<Record<string, Case>> = {
       ['set', 'clear'],
     ]);
   },
+  'keeps a live map of a namespace': async ({ place, cashe, other }) => {
+    const flags = cashe.namespace<string>('flags');
+    await flags.setMany({ a: 'on', b: 'on' });
+    await using map = await other.namespace<string>('flags').live();
+    expect(Object.fromEntries(map)).toEqual({ a: 'on', b: 'on' });
+    await flags.set('a', 'off');
+    await flags.delete('b');
+    await until(place, async () => map.get('a') === 'off' && !map.has('b'));
+  },
   'reports changes of watched keys': async ({ place, cashe, other }) => {
     const watch = other.watch({ prefix: 'w:', previousValues: true });
     await watch.ready;

@@ -284,6 +284,7 @@ const switches: ReadonlySet<string> = new Set([
   'return_previous',
   'all',
   'previous_values',
+  'current_values',
   'samples',
   'load',
 ]);

@@ -28,6 +28,7 @@ interface WatchParameters {
   readonly start?: string;
   readonly end?: string;
   readonly previous_values?: boolean;
+  readonly current_values?: boolean;
   readonly after?: string;
 }
 
@@ -113,7 +114,8 @@ function queryOf(request: FastifyRequest): WatchQuery {
     throw invalidArgument('key cannot be combined with prefix, start or end');
   }
   const previousValues = parameters.previous_values === true;
-  return { isKey, prefix: key ?? prefix, start, end, previousValues, positions };
+  const currentValues = parameters.current_values === true;
+  return { isKey, prefix: key ?? prefix, start, end, previousValues, currentValues, positions };
 }
 
 /**
@@ -126,13 +128,14 @@ function* eventsOf(
   positions: Map<number, GroupPosition>,
   clusterId: string,
 ): Generator<string> {
-  const { changes, gap } = part;
-  const [{ group } = { group: 0 }] = part.positions;
+  const { changes, gap, phase } = part;
+  // Current values belong to no group, and leave the positions as they are.
+  const group = part.positions[0]?.group;
   const idLine = (): string => `id: ${resumeToken(positions.values(), clusterId)}\n`;
   let text = positions.size === 0 ? `retry: ${retryMs}\n\n` : '';
   for (const change of changes) {
     const { kind, ordinal, revision } = change;
-    positions.set(group, { group, revision, ordinal: ordinal + 1 });
+    if (group !== undefined) positions.set(group, { group, revision, ordinal: ordinal + 1 });
     text += `${idLine()}event: ${kind}\ndata: `;
     for (const piece of dataOf(change)) {
       if (text.length >= PIECE_BYTES) {
@@ -146,7 +149,9 @@ function* eventsOf(
   for (const position of part.positions) positions.set(position.group, position);
   if (gap !== undefined) {
     text += `${idLine()}event: gap\ndata: ${JSON.stringify({ reason: gap.reason })}\n\n`;
-  } else if (changes.length === 0) text += `${idLine()}\n`;
+  }
+  if (phase === 'begin' || phase === 'complete') text += `${idLine()}event: ${phase}\ndata: {}\n\n`;
+  else if (gap === undefined && changes.length === 0) text += `${idLine()}\n`;
   yield text;
 }
 
@@ -189,6 +194,12 @@ const watchSchema = {
     start: { ...text, description: 'The first key (inclusive).' },
     end: { ...text, description: 'Only keys before this one.' },
     previous_values: { type: 'boolean', description: 'Include the previous value.' },
+    current_values: {
+      type: 'boolean',
+      description:
+        'Send `begin`, a `set` for each existing key, and `complete`, also after each gap. ' +
+        'Changes can be mixed in.',
+    },
     after: { ...text, description: 'Resume after this event id, like `Last-Event-ID`.' },
   }),
   response: {

@@ -62,6 +62,7 @@ import { OutputBudget } from './output-budget.js';
 import { createProxySessions, onlyReads, type ProxySessions, runOps } from './proxy-sessions.js';
 import { RunResults, type ValueLimit } from './run-results.js';
 import { Stalls } from './stalls.js';
+import { WatchReads } from './watch-reads.js';
 
 /** Selects the deadline limits: key operations, cluster queries, or (slow) cluster changes. */
 type Kind = 'keys' | 'query' | 'change';
@@ -168,6 +169,7 @@ export class Dispatcher implements RequestDispatch {
   readonly output: OutputBudget;
   readonly reporters: Reporters | undefined;
   readonly tracing: Tracing | undefined;
+  readonly watchReads: WatchReads;
   readonly runOps: RequestDispatch['runOps'] = runOps;
   /** Each ends the wait of a blocking Execute call, so that it does not delay a shutdown. */
   readonly unblockers: Set<() => void> = new Set();
@@ -194,6 +196,7 @@ export class Dispatcher implements RequestDispatch {
     this.largeInputs = new LargeInputs(quarterOfFree, options.makeRoom);
     this.reporters = options.reporters;
     this.tracing = options.tracing;
+    this.watchReads = new WatchReads(options.sessions);
     this.output = new OutputBudget({
       bytesMax: () => options.limits.untakenBytesMax,
       clock: realClock,

@@ -12,7 +12,7 @@ import {
 import { type CallFailure, hostFailure, watchRequestError } from '@cashe/engine/handlers';
 import type { Authenticated } from '@cashe/frontend';
 import { realClock } from '@cashe/frontend/system';
-import { Watch } from '@cashe/host';
+import { createWatch, type ValuesWatchPorts } from '@cashe/host';
 import { realScheduler } from '../../system/real-time.js';
 import type { Dispatcher } from './dispatcher.js';
 import { notInCluster } from './failure.js';
@@ -54,7 +54,8 @@ export function watchKeys(
     dispatcher.contain('watch', () => sink.drop());
   };
   const account = new WatchAccount(output, caller.origin, onDropped, sink.sentBytes);
-  const ports = {
+  let cancelRead: (() => void) | undefined;
+  const ports: ValuesWatchPorts = {
     clock: realClock,
     scheduler: realScheduler,
     groupsWith: calls.groupsWith.bind(calls),
@@ -63,18 +64,28 @@ export function watchKeys(
     onTopology: calls.onTopology.bind(calls),
     unsent: account,
     read: calls.read.bind(calls),
+    readOp: (op, done) => {
+      cancelRead = dispatcher.watchReads.read(caller.origin, op, (result) => {
+        try {
+          done(result);
+        } catch (error) {
+          fail(dispatcher.internalFailure('watch', error));
+        }
+      });
+    },
     onGap: (reason: GapReason) => reporters?.missed(reason),
   };
   const end = (failure: CallFailure): void => dispatcher.contain('watch', () => sink.end(failure));
   const stop = (): void => {
     unsubscribe();
+    cancelRead?.();
     watch.stop();
   };
   const fail = (failure: CallFailure): void => {
     stop();
     end(failure);
   };
-  const watch: Watch = new Watch(ports, { ...query, positions }, caller.origin, {
+  const watch = createWatch(ports, { ...query, positions }, caller.origin, {
     send: (part, taken) => {
       let failure = authenticator.revocation(caller);
       try {
