@@ -2,7 +2,7 @@
 // in-memory cluster, and does not advance its clock while a lock changes hands.
 import { once } from 'node:events';
 import { expect, it, jest } from '@jest/globals';
-import { Contender } from '../../../client/src/locks/contender.js';
+import { Contender } from '../../../client/test/support/contender.js';
 import { TestCluster } from '../src/index.js';
 import { stopRealTime } from './support/real-time.js';
 

@@ -107,6 +107,7 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
     transaction: [1, () => keys.transaction({ then: [{ get: 'key' }, { set: 'key', value }] })],
     invalidateTag: [1, () => keys.invalidateTag('tag')],
     invalidateTags: [1, () => keys.invalidateTags(['tag', 'other'])],
+    register: [3, async () => (await keys.register('service', 'address', { ttlMs })).release()],
     clear: [1, () => keys.clear({ prefix: 'key' })],
   });
 
@@ -133,6 +134,7 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
       'commands that write': [1, () => cashe.commands.transaction([['GETDEL', 'key']])],
       // Acquiring and releasing are a write each.
       lock: [2, async () => (await cashe.lock('lock', { ttlMs })).release()],
+      tryLock: [2, async () => (await cashe.tryLock('lock', { ttlMs })).release()],
       withLock: [2, () => cashe.withLock('lock', () => undefined, { ttlMs })],
       elect: [2, () => cashe.elect('chair', () => undefined, { ttlMs })],
     };

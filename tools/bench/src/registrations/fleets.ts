@@ -9,7 +9,7 @@ export const RENEWAL_MS: number = TTL_MS / 3;
 const VALUE: Buffer = Buffer.alloc(100, 'v');
 
 /** One connection, which stands for several processes. */
-export interface Registrar {
+interface Registrar {
   register(key: string): Promise<void>;
   close(): Promise<void>;
 }

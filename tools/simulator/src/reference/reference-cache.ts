@@ -52,7 +52,7 @@ export interface ReferenceRecord {
 export const IMPLIED_HOLDER = -1;
 
 /** Flushes and clears leave such a key. */
-export function isDeclaredLock(record: ReferenceRecord | undefined): boolean {
+function isDeclaredLock(record: ReferenceRecord | undefined): boolean {
   return record?.lockHolder !== undefined && record.lockHolder !== IMPLIED_HOLDER;
 }
 

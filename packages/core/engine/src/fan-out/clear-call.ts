@@ -6,6 +6,7 @@ import {
   decodeScanPage,
   encodeClearRange,
   type KeyGroups,
+  keySpanOf,
   type Op,
   ofClear,
   opFor,
@@ -105,7 +106,8 @@ class ClearCall extends FanOutCall implements Caller {
     const [start] = pages.flatMap(({ cursor }) => cursor ?? []).sort(compareBytes);
     this.#next = start && encodeClearRange({ ...began, start, limit: this.#range.limit });
     // The next page lists the locks from its start on again.
-    const isCovered = (key: string): boolean => !start || compareBytes(Buffer.from(key), start) < 0;
+    const isCovered = (key: string): boolean =>
+      !start || compareBytes(keySpanOf(key).bytes, start) < 0;
     this.#keptLocks = pages.flatMap(({ keptLocks = [] }) => keptLocks).filter(isCovered).length;
     const had = slots.length === 0 ? routes.initialOwners : unpackSlots(slots);
     this.#awaited += 1;

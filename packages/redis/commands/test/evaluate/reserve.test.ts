@@ -1,4 +1,4 @@
-import { bytesOfBinary, decodeEffects, OK_REPLY } from '@cashe/codec';
+import { bytesOfBinary, decodeEffects, IMPLIED_LOCK, OK_REPLY } from '@cashe/codec';
 import { describe, expect, it } from '@jest/globals';
 import { errorWith, repliesOf, transaction, unit } from '../support/expectations.js';
 import { ModelServer } from '../support/model-server.js';
@@ -91,6 +91,8 @@ describe('in a full cache', () => {
     const { server } = fullServer({ evictsOnlyTtls: true });
     const { changes } = send(server, transaction('LPOP list', 'SET lock token PX 9000'));
     const effects = decodeEffects(bytesOfBinary(changes[0]));
-    expect(effects.filter(({ first, second }) => first === 9000 && second === 1)).toHaveLength(1);
+    expect(
+      effects.filter(({ first, second }) => first === 9000 && second === IMPLIED_LOCK),
+    ).toHaveLength(1);
   });
 });

@@ -10,7 +10,7 @@ import {
 } from '@cashe/proto';
 import { type CallOptions, credentials, type Metadata, status } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it, jest } from '@jest/globals';
-import { Store } from '../../../../core/store/src/store.js';
+import { Driver } from '../../../../core/store/test/support/driver.js';
 import type { RunningNode } from '../../../src/index.js';
 import { everything, grants, Place } from '../../support/access-node.js';
 import { ApiFixture, failure, Messages, responseOf, until } from '../../support/api-fixture.js';
@@ -139,7 +139,7 @@ it('registers a value for one owner, whose copies get the same token', async () 
 });
 
 it('takes and releases a free lock with one revision each, and no read', async () => {
-  const read = jest.spyOn(Store.prototype, 'read');
+  const read = jest.spyOn(Object.getPrototypeOf(new Driver().machine), 'read');
   const claim = claimOf('free', 'a');
   const { revision } = await sdk.set('before', '');
   await one.release(claim, (await one.acquire(claim)).token);
