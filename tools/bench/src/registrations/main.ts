@@ -77,8 +77,14 @@ async function run(args: readonly string[]): Promise<number> {
   const rows = [['System', 'CPU time of the cluster, ms per second', 'Failed renewals']];
   for (const [title, start, open] of systems) {
     const cluster = await start();
-    const results = await measure(cluster, open, keyCount, seconds).finally(() => cluster.stop());
-    rows.push([title, ...results.map((one) => grouped(one))]);
+    const cells = await measure(cluster, open, keyCount, seconds)
+      .then(
+        (results) => results.map((one) => grouped(one)),
+        (error: unknown) => ['fails', String(error)],
+      )
+      .finally(() => cluster.stop());
+    say(`${title}: ${cells.join('; ')}`);
+    rows.push([title, ...cells]);
   }
   say(`\n${markdownTable(rows)}`);
   return 0;
