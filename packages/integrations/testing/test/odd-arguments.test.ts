@@ -43,6 +43,7 @@ const left = [
   'elect',
   'lock',
   'withLock',
+  'register',
   'followElected',
   'onStatus',
 ];
