@@ -51,6 +51,16 @@ const address = (key: EntryKey): Safeguard => ({
   remedy: EVERY_INTERFACE,
 });
 
+const redisAddressKeys = ['redis.listen', 'redis.cluster_listen', 'redis.sentinel_listen'] as const;
+
+/** Such a port is off by default, but opens further if its address loses the host. */
+const redisAddress = (key: (typeof redisAddressKeys)[number]): Safeguard => ({
+  isStrict: (options) => isOpen(options) && isOneHost(options[key]?.host),
+  isMissed: (options) =>
+    isOpen(options) && options['listen.host'] === undefined && hasNoHost(options[key]),
+  remedy: EVERY_INTERFACE,
+});
+
 const portMode = (key: 'http.client_auth' | 'redis.client_auth'): Safeguard => ({
   isStrict: (options) => options[key] === 'require',
   // `tls.client_auth` defaults to its strictest value, but the other ports default to it.
@@ -89,6 +99,7 @@ export const safeguards: { readonly [Key in OptionKey]?: Safeguard } = {
   'listen.client': address('listen.client'),
   'listen.raft': address('listen.raft'),
   'http.rest': address('http.rest'),
+  ...Object.fromEntries(redisAddressKeys.map((key) => [key, redisAddress(key)])),
   // A node listens only on loopback if its own entry has such an address.
   'cluster.genesis': {
     isStrict: (options) =>
@@ -116,7 +127,8 @@ const safeguardKeys = Object.keys(safeguards) as OptionKey[];
 export function safeguardsOf(options: SpecifiedOptions): Safeguards {
   // An unset shell variable turns `$HOST:3000` into an address without a host.
   const isSet = (key: OptionKey): boolean =>
-    options[key] !== undefined && !entryKeys.some((one) => one === key && hasNoHost(options[one]));
+    options[key] !== undefined &&
+    ![...entryKeys, ...redisAddressKeys].some((one) => one === key && hasNoHost(options[one]));
   return {
     inUse: safeguardKeys.filter((key) => isSet(key) && safeguards[key]?.isStrict(options)),
     lacking: safeguardKeys.filter((key) => !isSet(key) && safeguards[key]?.isMissed(options)),

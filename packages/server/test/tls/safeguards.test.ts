@@ -86,6 +86,7 @@ it.each([
   ['listen.host', '10.0.0.1', { ...bound, 'redis.listen': ':3' }, everywhere],
   ['listen.client', '10.0.0.1:1', {}, everywhere],
   ['listen.client', '10.0.0.1:1', { 'listen.client': ':1' }, everywhere],
+  ['redis.listen', '127.0.0.1:5', { 'redis.listen': ':5' }, everywhere],
   ['listen.raft', '10.0.0.1:2', {}, everywhere],
   ['http.rest', '127.0.0.1:3', { 'cluster.genesis': [remote] }, everywhere],
   ['cluster.genesis', [entry], {}, everywhere],
@@ -123,8 +124,7 @@ const harmless = {
   'the start fails': 'tls.key tls.ca node.id',
   'the node then has other data': 'node.data_dir',
   'the default is the strictest value': `tls.client_auth listen.insecure http.compat
-    http.trusted_origins redis.listen redis.cluster_listen redis.sentinel_listen node.rejoin
-    cluster.keep_cluster`,
+    http.trusted_origins node.rejoin cluster.keep_cluster`,
   'only what is logged changes': `access.audit access.audit_file logging.level logging.json
     logging.file logging.error_file logging.file_bytes_max logging.files_max`,
   'they limit how much a client gets, or for how long': `limits.connections_max
