@@ -83,14 +83,18 @@ describe('the paths of the HTTP cache', () => {
       const [pattern, route] = shapes.map(([name, isNamed]) =>
         segments.map((segment, at) => (isNamed[at] ? name[at] : segment)),
       );
-      // The route has `@:a` for the segment `@me`.
+      // The route has `@:a` for the segment `@me`, and `v:a` for `v7`.
       const params = Object.fromEntries(
         route.flatMap((one, at) =>
-          one[0] === ':' ? [[one[1], segments[at].replace('@', '')]] : [],
+          one[0] === ':' ? [[one[1], segments[at].replace(/^[@v]/, '')]] : [],
         ),
       );
       const path = `/${segments.join('/')}`;
-      const isShared = new Paths([`/${pattern.join('/')}`]).namesRoute(path, path, [params]);
+      const declared = route.map((one, at) =>
+        one[0] === ':' ? segments[at].replace(/(me|7)$/, one) : one,
+      );
+      const given = [params, `/${declared.join('/')}`];
+      const isShared = new Paths([`/${pattern.join('/')}`]).namesRoute(path, path, given);
       const isPrivate = pattern.some((one, at) => one[0] === ':' && route[at][0] !== ':');
       const isSpelled = pattern.every(
         (one, at) => one[0] !== ':' || params[one[1]] === segments[at],
@@ -107,7 +111,7 @@ describe('the paths of the HTTP cache', () => {
     ['/v1/items/:id', '/v1/items/1', { id: '1' }],
     ['/orgs/:org/users/:id', '/orgs/7/users/7', { org: '7', id: '7' }],
   ])('take %s for the route of %s', (pattern, path, params) => {
-    expect(new Paths([pattern]).namesRoute(path, path, [params])).toBe(true);
+    expect(new Paths([pattern]).namesRoute(path, path, [params, pattern])).toBe(true);
   });
 
   it('name the routes of a request only if they name each, and one has responded', () => {

@@ -61,9 +61,10 @@ export function followLayers(request: Request, params: unknown, onError: () => v
  */
 export function routesOf(request: Request): unknown[][] {
   if (!fullyFollowed.has(request)) return [];
-  const routes = (enteredRoutes.get(request) ?? []).map(({ parameters }) => parameters);
+  const entered = enteredRoutes.get(request) ?? [];
+  const routes = entered.map(({ parameters, path }) => [...parameters, path]);
   if (routes.length > 0 && !openLayers.get(request)?.some(({ route }) => route)) return [];
-  return [...routes, routeParametersOf(request)];
+  return [...routes, [...routeParametersOf(request), entered.at(-1)?.path]];
 }
 
 /** The parameters of the current route and of the mounts around it, which `params` lacks. */

@@ -16,6 +16,7 @@ interface FastifyRequest {
   readonly raw: IncomingMessage;
   readonly originalUrl: string;
   readonly params?: unknown;
+  readonly routeOptions?: { readonly url?: string | undefined };
 }
 
 interface FastifyReply {
@@ -97,7 +98,7 @@ export function attachToFastify<Req extends object>(
   function serve(request: Req & FastifyRequest, reply: FastifyReply, flow: Flow): void {
     const paths = [request.originalUrl, request.raw.url!] as const;
     if (!cache.paths.covers(...paths)) return void flow.next();
-    const isNamed = cache.paths.namesRoute(...paths, [request.params]);
+    const isNamed = cache.paths.namesRoute(...paths, [request.params, request.routeOptions?.url]);
     const serializer = hasSerializer(reply) ? 'serializer' : undefined;
     const served = cache.serve<void>(request, {
       target: targetOf(request.raw, ...paths),

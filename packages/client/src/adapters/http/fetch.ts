@@ -50,10 +50,11 @@ export function fetchCache<Req extends Request, Rest extends unknown[]>(
     const routed = pathOf(request);
     const paths = [incoming?.url ?? routed, routed] as const;
     if (!cache.paths.covers(...paths)) return handler(request, ...rest);
-    // Next.js passes the route's parameters as an argument, and Bun on the request.
-    const isNamed =
-      cache.paths.namesRoute(...paths, [Reflect.get(request, 'params')]) ||
-      cache.paths.namesRoute(...paths, [await Object(rest[0]).params]);
+    // Next.js passes the route's parameters as an argument, and Bun on the request. In both, each
+    // is a whole segment.
+    const names = (params: unknown): boolean =>
+      cache.paths.namesRoute(...paths, [params, `/:${Object.keys(Object(params)).join('/:')}`]);
+    const isNamed = names(Reflect.get(request, 'params')) || names(await Object(rest[0]).params);
     const call = { cache, atMs: performance.now() };
     // With `headers()` and `cookies()`, Next.js bypasses the request and the response.
     const next = findNextContext?.();

@@ -138,7 +138,7 @@ function followRoutes(context: HonoContext): () => unknown[][] {
       if (at < last && path.endsWith('*') && (method === 'ALL' || at <= own)) return [];
       // `param` reads the parameters of this handler.
       request.routeIndex = at;
-      return [[request.param()]];
+      return [[request.param(), path]];
     });
     request.routeIndex = current;
     return routes;

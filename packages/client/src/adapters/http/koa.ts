@@ -115,7 +115,9 @@ function followRoutes(context: KoaContext): () => unknown[][] {
   return () => {
     const routes = matchedRoutesOf(context);
     const last = routes.findLastIndex(({ stack }) => stack.at(-1) === responderOf(context));
-    return routes.slice(0, last + 1).map((route) => [parameters.get(route)]);
+    return routes
+      .slice(0, last + 1)
+      .map((route) => [parameters.get(route), Reflect.get(route, 'path')]);
   };
 }
 

@@ -43,17 +43,24 @@ export class Paths {
    * Whether a pattern names the route that has these `parameters`: each `:name` must be one of
    * them, with its segment as the value. So `/users/:id` does not name the route `/users/me`.
    * Parameters have no position, so their values must not be in the rest of the path too: in
-   * `/orgs/me/users/me`, `id` may come from either segment.
+   * `/orgs/me/users/me`, `id` may come from either segment. If the route's `path` is among the
+   * parameters and shows that `id` is a whole segment, then it cannot come from a part of one.
    */
   namesRoute(sent: string, routed: string, parameters: readonly unknown[]): boolean {
     const whole = wholePathOf(sent, routed);
     const values = whole.split('/').map((segment) => decoded(segment));
     return this.#patterns.some(({ path, segments }) => {
       if (!path.test(whole)) return false;
-      const rest = wordsOf(values.filter((_, at) => !segments[at]?.startsWith(':')).join('/'));
-      const hasParameter = (name: string, value: string): boolean =>
-        !rest.includes(wordsOf(value)) &&
-        parameters.some((params) => isSpelled(Object(params)[name], value));
+      const rest = values.filter((_, at) => !segments[at]?.startsWith(':'));
+      const hasParameter = (name: string, value: string): boolean => {
+        const given = parameters
+          .map((one) => (isText(one) ? undefined : Object(one)[name]))
+          .filter((one) => one !== undefined);
+        const isWhole =
+          new Set(given).size === 1 && parameters.some((one) => hasSegment(one, name));
+        const isElsewhere = rest.some((one) => (isWhole ? one === value : one.includes(value)));
+        return !isElsewhere && given.some((one) => isSpelled(one, value));
+      };
       return segments.every((one, at) => one[0] !== ':' || hasParameter(one.slice(1), values[at]!));
     });
   }
@@ -85,9 +92,10 @@ function wholePathOf(sentTarget: string, routedTarget: string): string {
   return routed.startsWith('/') && sent.endsWith(routed) ? sent : routed;
 }
 
-/** Puts slashes around each word, because a parameter may be a part of a segment, as in `@:id`. */
-function wordsOf(text: string): string {
-  return `/${text}/`.replace(/[^\p{L}\p{N}/]/gu, '/$&/');
+const isText = (value: unknown): value is string => typeof value === 'string';
+
+function hasSegment(path: unknown, name: string): boolean {
+  return isText(path) && path.split('/').includes(`:${name}`);
 }
 
 /** A schema may turn a parameter into a number. */
