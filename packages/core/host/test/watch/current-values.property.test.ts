@@ -114,3 +114,26 @@ it.each([
     'set in values',
   ]);
 });
+
+it('sends no marker for a last page that a gap has overtaken', () => {
+  const time = new VirtualTime();
+  const shards = new ModelShards(time, new SeededRandom(1), ['a']);
+  const watcher = new Watcher({ time }, { prefix: 'a', isKey: true, currentValues: true });
+  const state = follower(shards, ['a'], new Set());
+  Object.assign(watcher, { onPart: state.onPart, heldKey: 'a' });
+  const runUntil = (holds) => {
+    while (!holds() && time.nowMs < 60_000) time.step();
+    expect(holds()).toBe(true);
+  };
+  shards.write('a');
+  watcher.start(shards.node(0));
+  runUntil(() => watcher.changes.length === 1);
+  // The first change ends the waiting poll, so the watcher misses the second.
+  shards.write('a');
+  shards.write('a');
+  for (let tries = 0; tries < 50; tries++) shards.forget();
+  runUntil(() => watcher.gaps.length > 0);
+  watcher.release();
+  runUntil(() => state.isComplete);
+  expect(state.copy.get('a')).toBe(3);
+});
