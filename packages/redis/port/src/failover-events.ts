@@ -3,6 +3,11 @@
  * serving. A healthy leader transfer publishes nothing: the former leader still serves every
  * command, and some clients resend their unanswered commands when they reconnect. See
  * docs/internals/commands.md#sentinel-and-cluster-mode.
+ *
+ * Sentinel's replies list followers as replicas. But by default a follower itself reports the role
+ * `master`, because standalone clients refuse to write to a replica. An ioredis client that has
+ * asked Sentinel for a replica would reject a `master`, so a follower omits its role from an
+ * ioredis connection's first `INFO`.
  */
 import { type Bytes, detached } from '@cashe/codec';
 import type { MessageBus } from '@cashe/frontend';

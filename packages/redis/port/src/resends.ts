@@ -2,6 +2,10 @@
  * Many clients resend by themselves after TRYAGAIN. A connection gets that error only if its
  * client's resend can neither repeat a write, nor change the order on a key, nor drop a WATCH.
  * See docs/internals/commands.md#errors-that-clients-retry.
+ *
+ * A command that exceeds the input quota fails before the later commands have arrived, so the node
+ * cannot check them. If the client resends whole pipelines, the node therefore also fails the
+ * writes that directly follow.
  */
 
 import { type Bytes, binaryOfReply } from '@cashe/codec';

@@ -1,4 +1,10 @@
-/** A connection's unsent replies: one socket write per batch, within the output limits. */
+/**
+ * A connection's unsent replies: one socket write per batch, within the output limits.
+ *
+ * Only this file releases the buffer of a large reply for reuse, once the kernel, TLS or an I/O
+ * thread has copied its bytes. A reply must be a view of exactly its own bytes, because the rest of
+ * the buffer may hold another client's reply.
+ */
 
 import { Socket } from 'node:net';
 import type { Bytes, EncodedReply } from '@cashe/codec';

@@ -2,6 +2,10 @@
  * A unit's deadline normally starts when it is sent, so that no backlog is too long. But behind a
  * request that times out, the unit's error would then come after its client has resent it. So the
  * time behind such a request counts, if the unit needs a shard that is stuck too.
+ *
+ * A unit that needs several shards is charged too. Units that have used half of their time are
+ * rejected unsent, as is the rest of a long pipeline while the shard is down. A shard's next reply
+ * cancels the charge.
  */
 import { isSpread, shardOf } from './next-request.js';
 import type { PendingUnit } from './pending-unit.js';

@@ -5,6 +5,9 @@
  * entries, and the next table is allocated in the same generation. So once a Map is old, every
  * minor GC promotes the entries of all its discarded tables, and whatever they refer to. A copy of
  * the Map starts in the young generation again.
+ *
+ * To check a new path, run a node with `--trace-gc-nvp` under concurrent calls, and divide the sum
+ * of `promoted` by the number of calls. A unary call should stay below 500 bytes.
  */
 import type { Http2Session } from 'node:http2';
 

@@ -2,6 +2,14 @@
  * Keeps the process within its memory. It goes by resident memory, which is what the limit of a
  * container counts, so no use of memory can be left out. See
  * docs/internals/store.md#the-memory-ledger.
+ *
+ * When memory is short:
+ *
+ * - The node forces a GC, because V8 does not know the container's limit.
+ * - The stores compact their pages more tightly.
+ * - Requests above 1 MiB take turns, so they slow down instead of failing. Small requests have
+ *   fixed quotas and never wait.
+ * - A long command or script is rolled back, because its working memory is not known in advance.
  */
 import { getHeapStatistics } from 'node:v8';
 import { payloadBytesIn } from '../config/memory.js';

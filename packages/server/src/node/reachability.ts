@@ -1,6 +1,11 @@
 /**
  * Keeps leadership away from a node to which its peers cannot open new connections, because they
  * could forward no requests to it. See docs/internals/consensus.md#unreachable-leaders.
+ *
+ * The node asks one peer to dial it. If that peer cannot connect, the node asks all connected
+ * peers. The fault could lie with the peer, so it reports a failure only if it can connect to its
+ * own port and is connected to a majority. If most reports are failures for several checks in a
+ * row, the node gives up its leaderships, unless all nodes have the same fault.
  */
 import type { Logger, PeerIdentity } from '@cashe/host';
 import type { RaftCore } from '@cashe/raft';

@@ -1,4 +1,8 @@
-/** Watches a node's disk and certificates, to give notice before they cause an outage. */
+/**
+ * Watches a node's disk and certificates, to give notice before they cause an outage.
+ *
+ * A slow disk is reported only if the node has written within the last 30 s.
+ */
 import { quantity } from '@cashe/codec';
 import type { NodeView } from '@cashe/host';
 import type { NodeResources } from '@cashe/proto';

@@ -1,4 +1,22 @@
-/** `npm run chaos -- soak`: checks that a cluster keeps serving an application. */
+/**
+ * `npm run chaos -- soak`: checks that a cluster keeps serving an application.
+ *
+ * One application uses the SDK, ioredis with Sentinel, and gRPC stubs with idempotency keys. It has
+ * a cache with values from 50 bytes to 3 MB, sessions, rate limits, locks, job queues, and
+ * transactions across shards. The test first measures the cluster's capacity with 256 concurrent
+ * requests, on three and on five nodes. The application then runs at a third of the lower result.
+ * During a spike, it runs at three times the capacity of three nodes.
+ *
+ * A call fails at its client's deadline, which is 20 s for gRPC, or if it takes more than 25 s. The
+ * time of a failure is the time at which the call ends. ioredis has no deadline, so its slow
+ * successes do not count towards the recovery time. The report shows them in the column Backlog:
+ * the time from the end of a fault until the last ioredis call that took 2 s or more.
+ *
+ * The three nodes have 4 GiB each, a full cache of 128 MiB, mutual TLS, an access policy, three
+ * shards, pipelines ordered per key and a key group for BullMQ. TLS connections last a minute
+ * instead of an hour, so that some are renewed during every event. All other settings have their
+ * defaults.
+ */
 import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';

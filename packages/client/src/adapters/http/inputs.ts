@@ -4,6 +4,17 @@
  * records which of them its handler has read, and serves only the requests that agree in those. An
  * input that cannot be watched counts as read, and one that cannot be compared makes the response
  * private. See docs/internals/caching.md#http-responses.
+ *
+ * Reads by earlier middleware do not count, because loggers read everything, and run on hits too.
+ * Reads of an `AsyncLocalStorage` do not count either, because tracing keeps a new value there for
+ * each request.
+ *
+ * - A response is stored with a hash of the parts that its handler read. If a later request's hash
+ *   differs, the cache looks up a second key, which includes that request's hash. Processes thus
+ *   need no table of `Vary` headers.
+ * - A handler may set a response header to the value that earlier middleware gave it, which leaves
+ *   no trace. So a request with another value looks up a second key, which has only the header's
+ *   name. If the handler leaves that value unchanged too, the response suits every value.
  */
 import type { IncomingMessage } from 'node:http';
 import { Comparison, jsonOf } from './comparison.js';

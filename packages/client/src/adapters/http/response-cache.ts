@@ -1,6 +1,17 @@
 /**
  * Decides for each request whether it passes through, gets a stored response, or runs its handler
  * as a cached function. See docs/internals/caching.md#http-responses.
+ *
+ * - Middleware runs before the router has chosen a route, so the URL decides whether the cache
+ *   looks for a response, and the parameters of the routes that have run decide whether it stores
+ *   one. In Koa and Hono, the cache wraps a route's last handler to see it call `next`. Inside a
+ *   route, that is too late for Koa's first request, as for Express's, so its response is not
+ *   stored.
+ *
+ * - In NestJS, the cache stores no body. Earlier interceptors read the request before the cache can
+ *   watch it, so what they add must not be stored.
+ * - In Fastify, the cache is a route's last `preHandler`. Wrapping the handler would change the
+ *   return value that other plugins' wrappers see.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { hash } from 'node:crypto';

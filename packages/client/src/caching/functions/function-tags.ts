@@ -8,6 +8,11 @@
  *
  * Ids arrive as numbers, strings or BigInts. So a result or an invalidation whose tag has `'9'` or
  * `9n` also gets that tag with `9`, and all three forms meet there.
+ *
+ * An invalidation also treats objects alike that differ only in the order of their properties, or
+ * in properties that are `undefined`. `invalidate(user, 1)` removes the results of `f(user)` and
+ * `f()` too, because their default parameters may have those values. It ignores the arguments from
+ * the first `undefined` on, and those beyond the eighth or beyond the function's `length`.
  */
 import { allTagOf, wildcardsOf } from '@cashe/codec/api';
 import { argumentKey, numericKey, withoutUndefined, withPlainNumbers } from './argument-key.js';

@@ -1,4 +1,16 @@
-/** How far one call has read the change logs, and which results are current for it. */
+/**
+ * How far one call has read the change logs, and which results are current for it.
+ *
+ * - A call reads the log before it waits for a load. A load that begins later then checks its inner
+ *   results against a position that is recent enough for this call.
+ * - A call reuses an earlier log read of its scope only for a hit from memory. Other calls read the
+ *   log again. With the earlier position in its stamp, a new result would seem outdated by commits
+ *   that it already includes.
+ * - A function may use different logs, such as one per tenant. This file decides which of them a
+ *   call reads.
+ * - If a call cannot read the log, it shares a load only if the load begins after the call, and the
+ *   load's owner could not read the log either. Such a load's result needs no check.
+ */
 import { quoted } from '@cashe/codec/api';
 import type { Result } from '../loading/source.js';
 import type { Scopes } from '../near/scopes.js';

@@ -2,6 +2,13 @@
  * An outer load may use only the results on its own shard. So an inner function keeps a copy of its
  * result there, with the same tags. A delete names only the function's own key (the original), so a
  * copy also has a tag that identifies the original's state before the copy's run.
+ *
+ * A hash tag or key group that covers only the inner function ties its results to one shard, so it
+ * runs uncached for the outer results of other shards.
+ *
+ * That tag records the original's revision, or the original's generation if that key is missing.
+ * The copy is used only while this number is unchanged, or while copy and original have equal
+ * values.
  */
 import { createHash } from 'node:crypto';
 import { type CacheRead, hashTag } from '@cashe/codec/api';

@@ -1,6 +1,10 @@
 /**
  * Retries the invalidations that have failed in an outage, for as long as the process runs. The
  * cluster keeps its data through the outage, so it would otherwise serve the old values afterwards.
+ *
+ * The client retries every second. Its later calls wait for a resend, which a shard that is down
+ * would block. The client therefore first reads from every shard, and resends only if all these
+ * reads succeed.
  */
 import { HIDDEN_TAG, wildcardsOf } from '@cashe/codec/api';
 import { CasheError, type Time } from '@cashe/engine/api';

@@ -1,4 +1,10 @@
-/** Runs every call that does not travel on a `Session` stream, and limits how many are open. */
+/**
+ * Runs every call that does not travel on a `Session` stream, and limits how many are open.
+ *
+ * A quiet connection is tested with health checks. HTTP/2 pings would not be enough, because a
+ * proxy acknowledges them even if the node behind it hangs. The pool sends a write that cannot be
+ * repeated only after the node has passed a health check.
+ */
 import { transferMs } from '@cashe/codec';
 import type { AnnouncedPauses } from '@cashe/engine';
 import { CasheError, coreDefaults, realTimers, watchSignal } from '@cashe/engine/api';

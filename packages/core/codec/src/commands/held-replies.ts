@@ -4,6 +4,18 @@
  *
  * A shortened reply is a mark followed by a RESP array of pieces. A string stands for itself. A
  * number from 0 up names a piece that the sender holds, and -n the nth string of the result.
+ *
+ * A dry run predicts wrongly if the node's replica is stale or missing. To keep the log small, the
+ * leader then skips a read that would take the request's logged replies above 64 KiB. From then on,
+ * while its replies stay large, the connection makes its dry runs linearizable, and runs them on
+ * the leader if necessary. A follower usually cannot predict the replies of functions, pops and
+ * scripts that write. These replies are logged, up to about 4 MiB per request.
+ *
+ * - If the node is the leader, it keeps each reply as it evaluates the command.
+ * - Any other node predicts the replies with a dry run: it evaluates the request on its own
+ *   replica, with the leader's random seed, and discards the effects. It splits the replies into
+ *   chunks, and sends their SHA-256 digests with the request. The leader splits the real replies
+ *   likewise, and logs only the chunks that the node lacks.
  */
 import { CodecError } from '../errors.js';
 import type { Bytes } from './binary.js';

@@ -7,6 +7,11 @@
  * a request that writes, because a later write could change the view. In such a request only a
  * leader in the client's node lends, and hands the bytes over as a held reply. Other replies are
  * hashed or logged as strings.
+ *
+ * Copies also start a major GC for every 64 MiB of new Buffers. V8's flag
+ * `--external-memory-accounted-in-global-limit` would avoid most of those GCs, by starting them in
+ * proportion to the memory in use. But the store's pages count as such memory, so the garbage could
+ * grow to twice the size of the cache.
  */
 import { LARGE_VALUE_BYTES_MIN } from '../limits.js';
 import { type Bytes, binaryOf, writeBinary } from './binary.js';

@@ -2,6 +2,43 @@
  * The log formats that the code tells apart. A node reports the newest format that it knows, and a
  * feature above BASE_FORMAT is used only once all members have its format. Settings declare theirs
  * in their own table. See docs/internals/formats.md#format-versions.
+ *
+ * The earlier formats added:
+ * 1.  `set`, `delete`, sessions, node records, settings, access policy
+ * 2.  Banned node ids
+ * 3.  `cache.default_ttl_ms`
+ * 4.  `no_ttl`
+ * 5.  `touch`, `cache.entry_bytes`
+ * 6.  `cache.reads`
+ * 7.  Several shards on every node (superseded by 10)
+ * 8.  Conditional writes
+ * 9.  `increment`
+ * 10. Replica placement, zones, cordons
+ * 11. Splits, tags, transactions, `cluster.repair_after_ms`
+ * 12. `return_previous`, `getAndTouch`
+ * 13. Deletes marked as part of a `clear`
+ * 14. 64-bit counters
+ * 15. Locks, `cache.ttl_after_restart`, `cluster.auto_split` and split holds
+ * 16. Commands and rounds, extended keys, collections, shard budgets,
+ *     `cache.notify_keyspace_events`
+ * 17. Consumer groups, function libraries, entries in parts, values above 8 MiB, keys above 1,024
+ *     bytes, `volatile-lru`, run-time limits on size and time
+ * 18. Merges, early rounds, transactions across shards, large strings that are patched in place,
+ *     early records in snapshots, the compact layout of collections, field TTLs, locks written by
+ *     commands, two secrets for a token's name
+ * 19. More than 8 tags, tags above 256 bytes, `cluster.pipeline_order`, `cluster.shard_budgets`,
+ *     `cluster.key_moves` and transit slots, `cluster.suggested_key_groups`, quiet writes of
+ *     elements, a consumer group's count of accounted entries, cancelled splits and merges,
+ *     gathered spans, idempotency tokens and records
+ * 20. Soft budgets, the ages of migrating keys, the share of keys with a TTL and the check of new
+ *     TTLs under `volatile-lru`, idempotency records beyond the allowance or without entries'
+ *     fields, the mark on a failed script's result, cancelled pending entries, `cluster.slot_hash`
+ * 21. Idempotency tokens that require their binding. Requests with dry runs, held replies, scopes
+ *     or several databases; flushes and functions in spans; key-value writes and tag invalidations
+ *     in rounds. Results that omit stored values
+ * 22. A `set` with a load token
+ * 23. Wildcard tags, a stale period in addition to a full list of tags
+ * 24. The `record` op, and unique idempotency tokens and their records
  */
 
 /**

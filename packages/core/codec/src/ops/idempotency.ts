@@ -5,6 +5,12 @@
  * A record's stored key is 0xff, IDEMPOTENCY_DATABASE, a hash of the principal (8 bytes), the
  * token's id and step, and then its anchor. Its value is the fingerprint, the mark of its pool if
  * it has one, UNIQUE_MARK if its token was unique, and the result.
+ *
+ * A call with `cashe-unique-key` has a unique token. The shard stores no binding for it, and the
+ * token's hash of the request covers only the kinds of its ops, not their values.
+ *
+ * The attempts of one call may have tokens of both forms, which name the same record. The shard
+ * compares only hashes of the same form.
  */
 import { EXTENDED_KEY_MARK, IDEMPOTENCY_DATABASE, murmur3 } from '../cluster/slot.js';
 import { type Bytes, binaryOfText, bytesOfBinary } from '../commands/binary.js';

@@ -3,6 +3,10 @@
  *
  * After a command, an op that returns values counts like any other against the batch's 1,024 ops.
  * The round limits the actual size of the results, whereas `apply` must assume the worst.
+ *
+ * Once the leader has skipped an op, it skips the rest of the batch, because a tag invalidation
+ * among those ops could affect the skipped op's key. The client sends no further write until it has
+ * the response, so that nothing overtakes a skipped op.
  */
 
 import { Code, Outcome } from '../code.js';

@@ -5,6 +5,10 @@
  * The choice is based on surveys, which ask each node for the terms of all its replicas and time
  * its response. A survey never confirms a read. When a read stays unconfirmed, the surveys are
  * discarded, and leaders confirm all reads until the next survey.
+ *
+ * The client chooses the followers that respond first to a survey, which it repeats every 10 s and
+ * after an unconfirmed read. So a follower that hangs delays reads once, and one that the client
+ * cannot reach delays none.
  */
 import {
   isLeadershipConfirmed,

@@ -20,6 +20,10 @@
  *   `invalidateTag`, if it reads more than 4 MiB, or is rejected for lack of memory.
  * - Commands, and the writes between them, that exceed the leader's limit for one batch (about 30
  *   ms of work, or 100 ms on a busy machine), such as long commands.
+ *
+ * A batch holds 1,024 calls and 1 MiB, with 4 MiB of results. Each condition and step of a
+ * `transaction`, each key that a `clear` removes and each tag of `invalidateTags` counts as a call.
+ * The bound of eight commits assumes the default `sessions.window`.
  */
 import { SLOT_COUNT } from '@cashe/codec';
 import type { CallLedger } from '../calls/call-ledger.js';

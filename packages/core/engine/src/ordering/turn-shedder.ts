@@ -5,6 +5,9 @@
  * the later calls wait with them. Each turn takes several round trips, so turns finish hardly
  * faster than new calls arrive, and a backlog that only just meets its deadlines would never
  * shrink.
+ *
+ * Once one of these writes fails for lack of time, the client sheds those that have used a quarter
+ * of their time, until the wait is shorter than that.
  */
 import { RESERVE_SHARE_MAX } from '@cashe/codec';
 import type { OpCall } from '../calls/op-call.js';

@@ -4,6 +4,10 @@
  * invalid once a later leader has stamped entries. That leader may have started from a lower time,
  * and a TTL that it set must not be judged by a clock that is ahead of its own. See
  * docs/internals/store.md#cluster-time-and-expiry.
+ *
+ * A new leader continues from the highest of its last entry's time, its own estimate, and those
+ * that came with its votes. A failover thus extends TTLs by the network delay of the old leader's
+ * last message, plus 0.2% of the time since that message, which allows for clock drift.
  */
 import { MessageDelay } from './message-delay.js';
 

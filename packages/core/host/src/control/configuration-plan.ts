@@ -1,6 +1,9 @@
 /**
  * Decides what a starting node's configuration changes in the cluster. An option that the node
  * lacks takes no part in that. See docs/internals/membership.md#configuration.
+ *
+ * A cluster from before format 25 has no declaration. The first node to start declares its own
+ * options, applies none of them, and marks every value that neither they nor the bootstrap explain.
  */
 import {
   ACCESS_KEY,

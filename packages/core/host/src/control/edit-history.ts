@@ -1,6 +1,10 @@
 /**
  * Places a starting node's options in the cluster's history of edits. See
  * docs/internals/membership.md#configuration.
+ *
+ * An edit that appears after the node's position is a late copy, and any other is new, even a
+ * rollback. The history names the node that submitted each edit, so an edit that a crash kept out
+ * of `identity` still counts as that node's previous value.
  */
 import {
   ACCESS_KEY,

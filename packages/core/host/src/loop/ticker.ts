@@ -1,4 +1,11 @@
-/** The loop's only timer, and its count of ticks. See docs/internals/consensus.md#sleeping. */
+/**
+ * The loop's only timer, and its count of ticks. See docs/internals/consensus.md#sleeping.
+ *
+ * A leader wakes for its next heartbeat or expiry, and that heartbeat wakes the followers. On
+ * waking, the loop first gives the Raft cores the ticks that have passed, so elections and leases
+ * have the same times as on a node that never sleeps. A sleep lasts at most 50 ms, so timeouts need
+ * no wake-ups of their own.
+ */
 import { STALL_TICKS } from '../host-config.js';
 import type { Clock, Scheduler, TimerHandle } from '../ports.js';
 

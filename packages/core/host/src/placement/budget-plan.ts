@@ -3,6 +3,10 @@
  * most recently used keys, so that all shards evict keys of about the same age. Amounts are counted
  * in slots: the cache limits of a shard with that many slots. See
  * docs/internals/sharding.md#memory.
+ *
+ * The planner orders evictions only to make room for data that is already stored, or for waiting
+ * writes of a known size, and never for estimated demand. An outdated report can thus delay a
+ * write, but cannot cause the eviction of keys that were written after the report.
  */
 import type { MemoryDemand } from '../ports.js';
 import { FREE_PART_MIN } from '../replica/loan-wait.js';

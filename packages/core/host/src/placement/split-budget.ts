@@ -6,6 +6,10 @@
  *
  * The two budgets are set with log entries. An import evicts nothing, and neither does rounding
  * while the pair's nodes have room.
+ *
+ * While slots migrate, any shard that needs more takes unused memory from the others, which evict
+ * nothing, so a node can exceed its limits until the next plan. During that time, a full node also
+ * rejects a value that is larger than its shard's whole budget.
  */
 import { Code, type ControlOp } from '@cashe/codec';
 import type { GroupsState } from '@cashe/store';

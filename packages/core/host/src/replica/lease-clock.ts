@@ -2,6 +2,16 @@
  * The clock by which a leader's lease runs out. It advances with the monotonic clock, and also when
  * the wall clock gets ahead of that, as after the machine was suspended. A lease thus ends when
  * either clock says so, and a wrong wall clock can only shorten it.
+ *
+ * The host adds three rules to those of Raft's lease.ts:
+ *
+ * - It checks the lease when it takes the read index, against this clock, which also counts a
+ *   suspension of the machine.
+ * - If a restarted voter's state or log enables leases, it waits for the longest possible grant
+ *   before it votes.
+ * - When leases are switched off, a voter could apply that change, restart and vote before the
+ *   leader applies it. So the leader uses no lease between appending and applying any settings
+ *   change, or before applying an entry of its own term.
  */
 import type { Clock } from '../ports.js';
 

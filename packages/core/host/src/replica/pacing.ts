@@ -5,6 +5,9 @@
  *
  * So while many requests wait for a quorum, new ones wait for them, at most until the next tick.
  * That pays only if the quorum responds quickly. A leader with distant followers never waits.
+ *
+ * The leader also prefers ordinary rounds to early ones while it is busy or commits in under 2 ms,
+ * because extra rounds then cost more CPU time than they save in latency.
  */
 
 /** With fewer requests in flight, latency matters more than CPU time, and nothing waits. */

@@ -2,6 +2,10 @@
  * Forwards calls to a group's leader, through a third node while the direct link is broken. A
  * detour is used only after a probe has come back over it, so a node that is cut off from all
  * others still rejects calls at once. See docs/internals/requests.md#broken-links.
+ *
+ * One relay is enough, because every node has a replica of the meta group, which the coordinator
+ * leads. So a shard's leader that reaches a majority of its voters reaches some node that the
+ * coordinator reaches too.
  */
 import type { ReplicaId } from '@cashe/raft';
 import type {

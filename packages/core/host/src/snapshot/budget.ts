@@ -1,6 +1,10 @@
 /**
  * Bounds the memory that a snapshot keeps of changed keys. A node writes one snapshot at a time, so
  * this is the node's budget. See docs/internals/store.md#snapshots.
+ *
+ * Once the old versions of changed keys fill it, the shard applies no entries until the writer has
+ * caught up, so writes slow to the disk's speed. If the disk stalls for 3 s, the snapshot fails and
+ * is retried.
  */
 import type { StateMachine } from '@cashe/store';
 import type { ReplicaContext } from '../context/replica-context.js';

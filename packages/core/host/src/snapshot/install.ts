@@ -3,6 +3,9 @@
  * drops its keys and restores the new ones. Only then does the Raft core see the message, because
  * installing is irreversible. Until then the old snapshot and the log stay as they are, so after a
  * crash or a failed restore they give the old state again. See docs/internals/store.md#snapshots.
+ *
+ * While the follower restores the file into its freed pages, it still votes and responds to
+ * heartbeats, but forwards all reads, takes no entries and does not campaign.
  */
 import type { InstallSnapshotRequest, SnapshotMeta } from '@cashe/raft';
 import type { StateMachine } from '@cashe/store';

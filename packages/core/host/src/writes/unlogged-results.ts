@@ -2,6 +2,10 @@
  * The results of ops that are too large for the log or the session table, which hold an error in
  * their place. The leader keeps the real result in its memory, for the response and for retries
  * that reach it soon. See docs/internals/requests.md#large-payloads.
+ *
+ * For a reply above 4 MiB, or a quarter of the shard's `sessions.bytes_max`, the log and the
+ * session table hold a `REPLYLOST` error instead. The leader keeps the real reply for a few
+ * seconds, so a retry usually gets the error only after a failover.
  */
 import { Code, type OpException, type WriteBatch } from '@cashe/codec';
 import type { BatchResponse } from '@cashe/store';

@@ -10,6 +10,14 @@
  * | sorted set | name without hash | score         | an element of the score index   |
  * | list       | position          | item          | the position is negative        |
  * | stream     | ID                | fields        | the field names are shared      |
+ *
+ * - No entry depends on its neighbours. Deltas would be smaller, but a search would have to decode
+ *   a whole leaf, and a collection's size would depend on where its leaves end.
+ * - A restore picks the smaller layout for each collection. The plain layout saves a few bytes on
+ *   short lists and long names, so a full cache with that layout might not fit if it were restored
+ *   in the compact layout.
+ * - A stream's table of field names gains each new list of names until it has 512 bytes, and never
+ *   shrinks.
  */
 import {
   type Bytes,

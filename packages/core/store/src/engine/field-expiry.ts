@@ -3,6 +3,10 @@
  *
  * Deleting them is a write: it takes a revision and moves the key to the end of the LRU order.
  * Migrations, snapshots, watches and client-side caches thus learn of it as of any other write.
+ *
+ * As with keys, a later leader must not revive a field that a client saw expire. So a read that
+ * meets expired fields waits until the current time is committed, and `EXEC` aborts if a watched
+ * hash has expired fields.
  */
 import {
   BY_EXPIRY,

@@ -1,6 +1,9 @@
 /**
  * What a process remembers of one epoch's log: the last commits that changed each tag. What it has
  * forgotten or not yet read counts as changed. See docs/internals/postgres.md#what-a-process-knows.
+ *
+ * To check a result that is older than the rows read so far, a call waits for one page of older
+ * rows. Further pages follow in the background.
  */
 import { DIGEST_CHARACTERS } from '../schema/digest.js';
 import { rowsKey, type Tags } from '../tags.js';

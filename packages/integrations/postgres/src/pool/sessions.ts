@@ -1,4 +1,14 @@
-/** The state of a connection on which the results of its queries depend. */
+/**
+ * The state of a connection on which the results of its queries depend.
+ *
+ * If a connection of the pool reaches another server, the log's connection reconnects, unless that
+ * server is a replica behind the same load balancer as the primary. Connections to such a replica
+ * are inspected after each statement that may have committed. PgBouncer can move open connections
+ * to another server, so once the log's connection has moved, all connections are inspected again.
+ *
+ * The log's connection abandons a query after eight seconds, and sets a `lock_timeout` for its
+ * retries.
+ */
 import { createHash } from 'node:crypto';
 import { serverSql } from '../log/description.js';
 

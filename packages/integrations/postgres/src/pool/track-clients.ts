@@ -1,4 +1,10 @@
-/** Tracks a pool that a library keeps to itself, through its hook for new `pg` clients. */
+/**
+ * Tracks a pool that a library keeps to itself, through its hook for new `pg` clients.
+ *
+ * `trackClients` sees neither the pool's configuration nor its queue. So it configures the log's
+ * connection like one of the pool's clients. It also infers from the open connections that the pool
+ * is full, which could otherwise deadlock a load with the requests that wait for it.
+ */
 import type { Client, ClientConfig } from 'pg';
 import { Classifier } from '../analysis/statements.js';
 import type { CasheClient } from '../log/reader.js';

@@ -1,4 +1,9 @@
-/** What the triggers write to the log in place of a value, in SQL and in JavaScript. */
+/**
+ * What the triggers write to the log in place of a value, in SQL and in JavaScript.
+ *
+ * A role that was named with `--role` can unmask only the digests of columns that it can select.
+ * Tables with row-level security get no digests.
+ */
 import { hash } from 'node:crypto';
 import { keySql, withSecret } from './secret.js';
 import { literal } from './sql.js';

@@ -11,6 +11,10 @@
  * - A write takes no subtransaction id for each row. So `append` catches every error except that of
  *   its insert, which it tries and rolls back whenever DDL on the log causes a new plan.
  * - A write does not read a large value that it leaves unchanged.
+ *
+ * The roles that can create objects in `public` get grants on the trigger functions in that schema,
+ * or their `GRANT … ON ALL FUNCTIONS` would fail. A grant to `PUBLIC` would be simpler, but would
+ * let every role run the functions as Cashe's owner.
  */
 import { headerSql, maskedDigestSql, STORED_BYTES_MAX, VALUE_BYTES_MAX } from './digest.js';
 import { keySql, PLANNED_SECRET } from './secret.js';

@@ -3,6 +3,8 @@
  * and function, and scripts refresh or drop every materialized view. So the secret is in the
  * statistics of an empty index, which PostgreSQL shows only to the owner. ANALYZE keeps the
  * statistics of an index without rows, and no query plan reveals those of a partial index.
+ *
+ * If the secret is lost, as in a restore, the next epoch creates another.
  */
 import { createSql } from './relations.js';
 

@@ -2,6 +2,10 @@
  * Keeps the replies that a read would have had before each span, so that a reader of several shards
  * can choose the same point in all of them. See
  * docs/internals/transactions.md#reads-of-several-shards.
+ *
+ * Before each further span, the leader saves the reply that its part of the read would have at that
+ * moment. The reader then picks the newest span that any leader knows to be decided, and requests
+ * every part's reply as of that span.
  */
 import {
   type Bytes,

@@ -2,6 +2,9 @@
  * The leader's queues of blocked clients. A waiter long-polls until its command is worth trying
  * again, and then sends that command like any other. Nothing here is logged, and the leader never
  * pops on a waiter's behalf. See docs/internals/commands.md#blocking-commands.
+ *
+ * A command with keys in several shards has a waiter in each. Each attempt is a transaction across
+ * shards, so `BLPOP a b` still prefers `a` to `b`.
  */
 import {
   type Bytes,

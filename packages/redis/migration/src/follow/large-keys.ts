@@ -2,6 +2,15 @@
  * Keeps large keys up to date at the cost of their changes. A key is copied once as of a known
  * replication offset, and then gets the commands after that offset. A hash needs no offset, because
  * its changed fields are read again. After any surprise, the key is copied whole again.
+ *
+ * For a stream or any key above 4 KiB, the import reads the key once more when it first changes,
+ * and then copies only the changes. Such a key is still copied whole:
+ *
+ * - after a command that replaces it, such as `ZUNIONSTORE`, or that Cashe lacks, such as
+ *   `XACKDEL`;
+ * - if it is a list that gets both an `LMOVE` into it and an `LREM` or `LINSERT` between two
+ *   copies;
+ * - if it is not a hash and takes over 200 MiB in Redis, or if Redis forbids `MULTI` or `DUMP`.
  */
 import {
   type Bytes,

@@ -4,6 +4,9 @@
  * the slots that it has lost for a while, and keys repeat instead of being missed.
  *
  * The node asks its peers when their scans have ended. A restart forgets the lost slots.
+ *
+ * These commands can return a key twice for 10 s after a leader change, a bootstrap or a change of
+ * key groups. While clients keep scanning, `SCAN` can repeat keys for up to an hour.
  */
 import { SLOT_COUNT } from '@cashe/codec';
 

@@ -1,6 +1,10 @@
 /**
  * A unary or REST call with an idempotency key. The node keeps no state for the key: it attaches a
  * token to each write, and the shards decide. See docs/internals/requests.md#idempotency-keys.
+ *
+ * A record that has no write to carry it is stored by the internal op `record`. That applies to a
+ * binding on another shard, to a call's further idempotency keys, and to the result of a `Clear` or
+ * an `InvalidateTag`.
  */
 
 import {

@@ -3,6 +3,10 @@
  * directories do not know about the recovered node, and would bootstrap a new cluster at the old
  * addresses. The recovered node therefore contacts them. A former member that has not bootstrapped
  * yet joins the recovered node, and any other is compared with it.
+ *
+ * A node counts as alone if it was the only initial member, and either no node has ever joined it,
+ * or only learners have and its cluster is new. A recovery notice stops a lone node only if its
+ * cluster is new, because an older cluster has probably reused the node id and address on purpose.
  */
 import { statSync } from 'node:fs';
 import { join } from 'node:path';

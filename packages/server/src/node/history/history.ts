@@ -1,6 +1,14 @@
 /**
  * A history is one line of acknowledged writes. A bootstrap begins one under a new cluster id, and
  * `cashe recover` begins one under the old id. See docs/internals/membership.md#one-history.
+ *
+ * Only a log that is more up to date than the recovered log can have an acknowledged write that a
+ * recovery has lost. `cashe recover` therefore records each recovered log's last term and index,
+ * and the recovered node compares them with those in a former member's hello. After the recovery of
+ * one shard, the same comparison decides whether a node saves a replica's keys.
+ *
+ * Old data directories may record a recovery without its last term and index. This file and
+ * conflicts.ts then use weaker evidence, such as whether a former member had a leader.
  */
 import type { LogEnd } from '@cashe/proto';
 import { HISTORY_STEP } from '@cashe/store';

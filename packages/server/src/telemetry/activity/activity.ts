@@ -1,4 +1,16 @@
-/** A node's recent activity: five minutes of statistics, and its notable keys and requests. */
+/**
+ * A node's recent activity: five minutes of statistics, and its notable keys and requests.
+ *
+ * With a million keys, the estimated size of a prefix that has 5 to 70% of them is accurate to 5%
+ * once the scan has seen 20,000 keys (`npx jest key-scan-accuracy`).
+ *
+ * The scan starts anew when a shard grows or shrinks by a tenth. The op rates of prefixes count a
+ * command once per key, and their hit ratios leave out scripts that span shards.
+ *
+ * The console shows the 20 longest of the last 128 long commands, for five minutes. For a gRPC or
+ * REST call, and for a Redis write that got its reply within 100 ms, it may show only the principal
+ * instead of the client.
+ */
 
 import { type AccessPolicy, type Bytes, binaryOfText } from '@cashe/codec';
 import type { Clock, GroupView, Scheduler, TimerHandle } from '@cashe/host';

@@ -1,6 +1,15 @@
 /**
  * Creates a node's spans, using only the OpenTelemetry API package. A node never starts a trace: it
  * continues those sampled by a caller, if a tracer provider is registered in the process.
+ *
+ * - `cashe.session.write`, `cashe.session.read`, `cashe.unary.*` and `cashe.rest.*` last from
+ *   request to response on the receiving node.
+ * - `cashe.forward` on a follower, and `cashe.forwarded.write` or `cashe.forwarded.read` on the
+ *   leader, cover a forwarded request.
+ * - `cashe.propose`, `cashe.replicate` and `cashe.apply` last until the leader has appended,
+ *   committed (with `acknowledged` events) and applied the entry.
+ * - `cashe.sync` on the leader and `cashe.append` on a follower last until the local sync.
+ * - `cashe.read` lasts from when a replica queues a read until it serves it.
  */
 import { formatTraceparent, parseTraceparent } from '@cashe/codec';
 import {
