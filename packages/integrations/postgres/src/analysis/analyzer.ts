@@ -1,5 +1,18 @@
-// Finds the tags of the rows that a query can read.
-// See docs/internals/postgres.md#analyzing-queries.
+/**
+ * Finds the tags of the rows that a query can read.
+ * See docs/internals/postgres.md#analyzing-queries.
+ *
+ * Join keys are read before the query. To see why, suppose that a post's author changes from Ann to
+ * Bob between the snapshots of the join keys and of the query.
+ *
+ * - Keys first. The result shows Bob, but depends on the post and on Ann. That is safe: the change
+ *   to the post committed after the load began, so it invalidates the result. Any change to Bob
+ *   that the query has missed commits later still, so a log read that sees that change also sees
+ *   the change to the post.
+ * - Query first. The result shows Ann, but depends on the post and on Bob. A change to Ann can
+ *   commit before the post changes. A call that has read the log between those two commits would
+ *   get the old Ann.
+ */
 import type { Node } from 'libpg-query';
 import type { Tags } from '../tags.js';
 import { bind } from './bind.js';
