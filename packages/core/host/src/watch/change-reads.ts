@@ -37,7 +37,8 @@ export interface WatchCallbacks {
   watchedIn(group: number): readonly ChangeFeed[];
 }
 
-type Context = WatchCallbacks & Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport'>;
+type Context = WatchCallbacks &
+  Pick<ReplicaContext, 'clock' | 'config' | 'pauses' | 'transport' | 'wake'>;
 
 /** The part of Replica that this module uses. */
 interface WatchedReplica extends ReplicaView<'announceCommit', 'watchChanges'> {
@@ -247,6 +248,7 @@ export class ChangeReads {
       return feed === undefined ? rejected : done;
     });
     // The other replica's watch may already wait for a change that has been committed.
+    this.#context.wake();
     this.#replica.raft.announceCommit();
     this.#follow();
     this.#respond(read, results);
