@@ -108,7 +108,7 @@ export class FileWal implements Wal {
     const isEmpty = this.#segments.length === 0;
     // A new WAL fails on a full disk instead of waiting for space, because a node that is still
     // starting cannot report why it is stuck.
-    this.#prepareNext({ waitForSpace: !isEmpty });
+    this.#prepareNext({ isFirst: isEmpty });
     if (!isEmpty) {
       this.#environment.scheduler.defer(() => done(this.#failure));
       return;
@@ -271,12 +271,12 @@ export class FileWal implements Wal {
     this.#writeBlock(segment, 0, { payloadBytes, wallTimeMs, checkpoint: true }, encode, () => {
       this.#segments.push(segment);
       this.#deleteReleased();
-      this.#prepareNext({ waitForSpace: true });
+      this.#prepareNext({ isFirst: false });
       next();
     });
   }
 
-  #prepareNext(options: { readonly waitForSpace: boolean }): void {
+  #prepareNext(options: { readonly isFirst: boolean }): void {
     if (this.#prepared !== undefined) return;
     const sequence = (this.#segments.at(-1)?.sequence ?? 0) + 1;
     const salt = this.#environment.random(SALT_BYTES);

@@ -1,7 +1,8 @@
 /**
  * Preallocates the next WAL segment in the background. The file is zero-filled in slices, each
  * synced separately so that no large flush delays a WAL sync. It is then renamed and the directory
- * is synced. On a full disk the step is retried every second. Any other error is fatal.
+ * is synced. A log's first segment delays no other write, and is synced only once.
+ * On a full disk the step is retried every second. Any other error is fatal.
  */
 import type { Scheduler, StorageDone, TimerHandle, WalError } from '@cashe/host';
 import type { Directory, DiskFile, FileDone } from './disk.js';
@@ -22,10 +23,12 @@ type SegmentDone = (error: WalError | undefined, segment: Segment | undefined) =
 
 interface Job {
   readonly name: SegmentName;
-  readonly waitForSpace: boolean;
+  readonly isFirst: boolean;
   readonly done: SegmentDone;
   file: DiskFile | undefined;
   offset: number;
+  /** The size of the last slice. */
+  sliceBytes: number;
   renamed: boolean;
   published: boolean;
 }
@@ -62,18 +65,19 @@ export class SegmentPreparer {
   }
 
   /** Passes a durable, zero-filled segment to `done`. Only one call may be in flight. */
-  prepare(name: SegmentName, options: { readonly waitForSpace: boolean }, done: SegmentDone): void {
+  prepare(name: SegmentName, options: { readonly isFirst: boolean }, done: SegmentDone): void {
     assert(
       this.#job === undefined && this.#onStopped === undefined,
       'only one segment is prepared at a time',
     );
-    const { waitForSpace } = options;
+    const { isFirst } = options;
     this.#job = {
       name,
-      waitForSpace,
+      isFirst,
       done,
       file: undefined,
       offset: 0,
+      sliceBytes: 0,
       renamed: false,
       published: false,
     };
@@ -144,16 +148,20 @@ export class SegmentPreparer {
   }
 
   #fill(job: Job, file: DiskFile): void {
-    const wanted = Math.max(SLICE_BYTES_MIN, 2 * this.#appendedBytes);
+    // Slices double while the log is idle, because each costs a sync.
+    const wanted = Math.max(SLICE_BYTES_MIN, 2 * (this.#appendedBytes || job.sliceBytes));
     this.#appendedBytes = 0;
     const bytes = Math.min(wanted, this.#zeros.length, job.name.bytes - job.offset);
     const filled = this.#then(job, () => {
       job.offset += bytes;
+      job.sliceBytes = bytes;
       this.#waitingForSpace = false;
     });
+    const slice = this.#zeros.subarray(0, bytes);
+    if (job.isFirst && job.offset + bytes < job.name.bytes) file.write(slice, job.offset, filled);
     // This runs on the sync thread, so a busy libuv pool cannot delay new segments. At most one
     // slice is written between two WAL blocks.
-    file.writeDurably(this.#zeros.subarray(0, bytes), job.offset, filled);
+    else file.writeDurably(slice, job.offset, filled);
   }
 
   /** Returns a callback that, on success, runs `advance` and starts the next step. */
@@ -168,7 +176,7 @@ export class SegmentPreparer {
   #failed(job: Job, error: WalError | undefined): void {
     if (this.#onStopped !== undefined) {
       this.#stopped(job);
-    } else if (error?.kind === 'noSpace' && job.waitForSpace) {
+    } else if (error?.kind === 'noSpace' && !job.isFirst) {
       // Unlike a failed WAL sync, this is safe to retry: the file holds no acknowledged data.
       this.#waitingForSpace = true;
       this.#retry = this.#scheduler.after(RETRY_MS, () => {

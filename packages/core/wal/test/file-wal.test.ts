@@ -72,6 +72,18 @@ describe('append', () => {
     expect(Math.max(...steps.slice(1).map((count, at) => count - steps[at]))).toBeLessThan(10);
   });
 
+  it('needs few syncs for a segment while nothing else is written', async () => {
+    const [disk, mib] = [new SteppedDisk(), 2 ** 20];
+    const syncs = new Map<string, number>();
+    disk.fault = (step, path) => {
+      if (step === 'datasync' && path.endsWith('.tmp')) syncs.set(path, (syncs.get(path) ?? 0) + 1);
+      return undefined;
+    };
+    await openTestWal(disk.root, { segmentBytes: 16 * mib, walBytesMax: 256 * mib });
+    await settled();
+    expect([...syncs.values()]).toEqual([1, 5]);
+  });
+
   it('rejects records that would make the log unreadable', async () => {
     const wal = await bootstrapped(new SteppedDisk());
     await append(wal, records(0, { entries: entries(1, 5) }));

@@ -279,9 +279,10 @@ export class Startup {
         this.#waitFor('the cluster to accept its configuration');
         return;
       }
-      this.#state.waitingFor = serving ? '' : 'a leader';
+      const awaited = this.#state.cluster?.host.stalled ? 'its disk' : 'a leader';
+      this.#state.waitingFor = serving ? '' : awaited;
       if (serving) this.#life.onServing();
-      log.info(serving ? 'serving' : 'not serving: timed out waiting for a leader');
+      log.info(serving ? 'serving' : `not serving: timed out waiting for ${awaited}`);
     };
     this.#waitFor('a leader');
     calls.onServing(report);

@@ -79,7 +79,8 @@ export async function admit(
   ports: AdmissionPorts,
 ): Promise<Admission | undefined> {
   if (ports.serveWaiting !== undefined) {
-    const persist = (admission: Admission): Promise<void> => storage.admit(admission);
+    const persist = (admission: Admission): Promise<void> =>
+      storeAdmission(storage, context, admission);
     const waiting = new WaitingForJoin(context, { persist });
     ports.serveWaiting(waiting);
     return await waiting.run();
@@ -146,6 +147,15 @@ async function joinThrough(
   options: Parameters<typeof join>[1],
 ): Promise<Admission | undefined> {
   const admission = await join(context, options);
-  if (admission !== undefined) await storage.admit(admission);
+  if (admission !== undefined) await storeAdmission(storage, context, admission);
   return admission;
+}
+
+function storeAdmission(
+  storage: Storage,
+  context: AdmissionContext,
+  admission: Admission,
+): Promise<void> {
+  context.waitFor('its disk to store the admission and a new log');
+  return storage.admit(admission);
 }
