@@ -36,6 +36,9 @@ export class AdaptiveTimeout {
    */
   #term: Term = 0;
   #quorumSilentTicks = 0;
+  /** How much of the extension has passed in this replica's stalls since its leader was heard. */
+  spentTicks = 0;
+  #lastStallTicks = 0;
 
   constructor({ heartbeatTicks, electionTicksMax, electionTicksLimit }: RaftConfig) {
     this.#punctualTicks = PUNCTUAL_HEARTBEATS * heartbeatTicks;
@@ -61,6 +64,20 @@ export class AdaptiveTimeout {
   recordLeaderContact(term: Term, silentTicks: number): void {
     if (term === this.#term) this.#recordSilence(silentTicks);
     this.#term = term;
+    this.spentTicks = 0;
+    this.#lastStallTicks = 0;
+  }
+
+  /**
+   * Records the ticks that a follower has dropped in a stall, and returns by how many its timers
+   * advance. Stalls use up only the extension, which they would otherwise multiply. The latest one
+   * does not count yet, because the leader's messages of that time may be unread.
+   */
+  recordStall(droppedTicks: number): number {
+    const ticks = Math.max(0, Math.min(this.#lastStallTicks, this.ticks - this.spentTicks));
+    this.spentTicks += ticks;
+    this.#lastStallTicks = droppedTicks;
+    return ticks;
   }
 
   /** Called on each leader tick with the ticks since the last contact with a quorum. */

@@ -26,6 +26,8 @@ export interface RaftCore {
    * `mayHaveUnread` if the leader's messages may be waiting: this tick then starts no campaign.
    */
   tick(isBeat?: boolean, mayHaveUnread?: boolean): void;
+  /** Reports ticks that the driver has dropped in a stall. They never shorten a lease grant. */
+  reportStall(droppedTicks: number): void;
   /**
    * How many of the next ticks will produce no output. The driver may run those late and together,
    * but before any other input.

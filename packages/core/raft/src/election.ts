@@ -56,6 +56,14 @@ export function tickElection(state: RaftState, mayHaveUnread: boolean): void {
   askWhetherGone(state, memberIds(log.configuration));
 }
 
+/** Counts a follower's repeated stalls as its leader's silence. */
+export function handleStall(state: RaftState, droppedTicks: number): void {
+  if (state.role !== 'follower' || state.leaderId === 0 || state.paused.has(state.leaderId)) return;
+  // The leader may have been heard after this stall.
+  if (state.leaderSilentTicks === 0) return;
+  state.electionElapsed += state.adaptiveTimeout.recordStall(droppedTicks);
+}
+
 /**
  * Repeats the vote requests at every heartbeat. Each restarts the timer of a replica that has voted
  * for this one, which would otherwise begin the next term while slower votes are on their way.
@@ -178,7 +186,8 @@ export function isSticky(state: RaftState, message: RequestVoteRequest): boolean
   if (hasLeaseGrant(state, message)) return true;
   const stickinessTicks = state.config.stickinessTicks + state.adaptiveTimeout.ticks;
   if (state.role === 'leader') return quorumSilentTicks(state) < stickinessTicks;
-  return state.leaderId !== 0 && state.leaderSilentTicks < stickinessTicks;
+  const silentTicks = state.leaderSilentTicks + state.adaptiveTimeout.spentTicks;
+  return state.leaderId !== 0 && silentTicks < stickinessTicks;
 }
 
 /** Ticks since the leader last had contact with a quorum (for CheckQuorum). */

@@ -46,10 +46,14 @@ export class Progress {
   #markTicks = 0;
   #lagTicks = Number.POSITIVE_INFINITY;
   /**
-   * The duration of the previous round, but at most twice the value before, so that one outage does
-   * not look like slowness.
+   * The time from sending an entry to its acknowledgement, but at most twice the value before, so
+   * that one outage does not look like slowness. A catch-up round is no measure of this: its
+   * entries were sent before it began, and one sync may end two rounds.
    */
   ackTicks = 0;
+  /** The entry whose acknowledgement is being timed, or 0, and the ticks since it was sent. */
+  #timedIndex: LogIndex = 0;
+  #timedTicks = 0;
   #gap: ResponseGap;
   /** How long the first response may take. */
   #firstResponseTicks = 0;
@@ -175,6 +179,10 @@ export class Progress {
    * Otherwise `nextIndex` advances past them.
    */
   sent(entries: readonly Entry[]): void {
+    if (this.#timedIndex === 0) {
+      this.#timedIndex = entries.at(-1)?.index ?? 0;
+      this.#timedTicks = 0;
+    }
     if (this.state === 'probe') {
       this.probePaused = true;
       this.probeTicks = 0;
@@ -219,6 +227,7 @@ export class Progress {
   tick(config: RaftConfig, isPaused: boolean = false): void {
     if (this.state !== 'snapshot') this.ticks += 1;
     this.#markTicks += 1;
+    this.#timedTicks += 1;
     this.#gap.tick();
     if (!this.hasVote) this.updateInflightLimit(config);
     this.appendsInTick = 0;
@@ -236,7 +245,6 @@ export class Progress {
   noteLag(lastIndex: LogIndex): void {
     if (this.matchIndex < this.#markIndex) return;
     this.#lagTicks = this.#markTicks;
-    this.ackTicks = Math.min(this.#markTicks, 2 * Math.max(this.ackTicks, this.#heartbeatTicks));
     this.markEnd(lastIndex);
   }
 
@@ -274,6 +282,10 @@ export class Progress {
     this.appendSilentTicks = 0;
     const advanced = index > this.matchIndex;
     if (advanced) this.matchIndex = index;
+    if (this.#timedIndex !== 0 && index >= this.#timedIndex) {
+      this.#timedIndex = 0;
+      this.ackTicks = Math.min(this.#timedTicks, 2 * Math.max(this.ackTicks, this.#heartbeatTicks));
+    }
     if (this.nextIndex <= this.matchIndex) this.nextIndex = this.matchIndex + 1;
     if (this.state === 'replicate') this.inflights.freeTo(index);
     return advanced;

@@ -3,6 +3,7 @@ import type { RaftCore } from './core.js';
 import {
   askWhetherGone,
   forgetLeader,
+  handleStall,
   hasQuorum,
   quorumSilentTicks,
   setMayCampaign,
@@ -97,6 +98,10 @@ export class Raft implements RaftCore {
     if (this.#state.role === 'leader') tickLeader(this.#state, isBeat);
     else tickElection(this.#state, mayHaveUnread);
     checkCheap(this.#state);
+  }
+
+  reportStall(droppedTicks: number): void {
+    handleStall(this.#state, droppedTicks);
   }
 
   idleTicks(): number {

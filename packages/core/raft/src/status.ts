@@ -35,6 +35,7 @@ export function status(state: RaftState): RaftStatus {
     transferTarget: state.transferTarget,
     handingOver: transferBlocksProposals(state),
     transferTicksMax: transferTicksMax(state),
+    hasSentTimeoutNow: state.lease.isGivenUp,
     lostIndex: state.lostIndex,
     rolledBackVoters: rolledBackVoters(state),
     conflictIndex: state.conflictIndex,

@@ -506,6 +506,8 @@ export interface RaftStatus {
   readonly handingOver: boolean;
   /** For how long the transfer in progress may block proposals, or 0 without one. */
   readonly transferTicksMax: number;
+  /** This leader has sent TimeoutNow in its term, so a target may campaign even after an abort. */
+  readonly hasSentTimeoutNow: boolean;
   /**
    * An index that this replica acknowledged and then lost because its storage was rolled back.
    * Otherwise 0.

@@ -39,6 +39,24 @@ describe('a follower', () => {
     expect(node.raft.status().role).toBe('preCandidate');
   });
 
+  it('counts all of its stalls but the last, and only against the extension', () => {
+    const node = followerOf(late(50));
+    const isGrantedAfter = (stalls: readonly number[], ticks: number): unknown => {
+      node.step(heartbeat(1));
+      // This stall preceded the heartbeat.
+      node.raft.reportStall(1_000);
+      node.tick(1);
+      for (const dropped of stalls) node.raft.reportStall(dropped);
+      node.tick(ticks);
+      const request = voteRequest(2, { from: 3, preVote: true });
+      return ofKind(node.step(request), 'requestVoteResponse')[0]?.voteGranted;
+    };
+    expect(isGrantedAfter([1_000], 17)).toBe(false);
+    expect(isGrantedAfter([1_000], 17)).toBe(false);
+    expect(isGrantedAfter([1_000, 1_000, 1_000], 10)).toBe(false);
+    expect(isGrantedAfter([1_000, 1_000], 17)).toBe(true);
+  });
+
   it('extends stickiness equally, so a follower that times out cannot win', () => {
     const node = followerOf(late(50));
     const query = (): unknown => {

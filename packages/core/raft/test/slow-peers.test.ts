@@ -158,16 +158,20 @@ describe('a leader', () => {
   });
 
   it('gives a slow target the time of its acknowledgements, unless it falls silent', () => {
-    const transferTicks = (responding: number): number => {
+    const transferTicks = (responding: number, appends = 1): number => {
       const node = elected(replica());
       const beat = (from: number): void => {
         node.tick();
         node.step(heartbeatResponse(from, 1));
       };
-      for (let index = 1; index < 9; index += 1) {
-        if (index > 1) node.raft.propose([new Uint8Array(1)]);
-        for (let left = 100; left > 0; left -= 1) beat(2);
-        node.step(appendSuccess(2, 1, index));
+      node.step(appendSuccess(2, 1, 1));
+      for (let last = 1; last < 9 * appends; last += appends) {
+        for (let sent = 0; sent < appends; sent += 1) {
+          node.raft.propose([new Uint8Array(1)]);
+          node.step(heartbeatResponse(2, 1));
+          for (let left = 100 / appends; left > 0; left -= 1) beat(2);
+        }
+        for (let at = 1; at <= appends; at += 1) node.step(appendSuccess(2, 1, last + at));
       }
       expect(node.raft.transferLeadership(2)).toBe('started');
       let ticks = 0;
@@ -175,6 +179,8 @@ describe('a leader', () => {
       return ticks;
     };
     expect(transferTicks(2)).toBe(32 + 3 * 100);
+    // One sync of the target releases the acknowledgements of several appends.
+    expect(transferTicks(2, 2)).toBe(32 + 3 * 100);
     expect(transferTicks(3)).toBe(32);
   });
 

@@ -502,6 +502,7 @@ const groupView: GroupView = {
     transferTarget: 0,
     handingOver: false,
     transferTicksMax: 0,
+    hasSentTimeoutNow: false,
     progress: [],
   },
   leader,

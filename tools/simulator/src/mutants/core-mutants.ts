@@ -144,7 +144,7 @@ export const coreMutants: readonly Mutant[] = [
     name: 'no-stickiness',
     breaks: 'followers of a live leader grant votes to other candidates',
     test: 'is denied by a follower with a live leader, which keeps its term',
-    find: 'return state.leaderId !== 0 && state.leaderSilentTicks < stickinessTicks;',
+    find: 'return state.leaderId !== 0 && silentTicks < stickinessTicks;',
     put: 'return false;',
   },
   {

@@ -39,7 +39,8 @@ export async function withFaults(
   const faults = reports.flatMap(({ nodeId, response }) => {
     if ('error' in response) return `Node ${nodeId} does not respond.`;
     const { problems = [], warnings = [] } = response.health ?? {};
-    return [...problems.map((problem) => `Node ${nodeId} is not ready: ${problem}.`), ...warnings];
+    if (problems.length === 0) return warnings;
+    return [`Node ${nodeId} is not ready: ${problems.join('; ')}.`, ...warnings];
   });
   if (faults.length === 0) return error;
   if (faults.length > FAULTS_MAX) faults.splice(FAULTS_MAX, Infinity, 'See cashe status for more.');

@@ -291,8 +291,8 @@ export interface Cluster {
   ): Promise<messages.CancelReshardResponse>;
   /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
-   * wait during the attempt. If the voter does not take over within an election timeout, the call
-   * fails with ABORTED (not committed) and the leader stays in place.
+   * wait during the attempt. If the voter does not take over in time, the call fails with ABORTED.
+   * The outcome is unknown if the voter was already asked to campaign, because it may still do so.
    */
   transferLeadership(
     request?: messages.TransferLeadershipRequest,

@@ -443,7 +443,7 @@ export class Host {
     this.pauses.tick();
     this.#fitLog();
     this.#watchDisk();
-    if (isDue) this.#tickCores();
+    if (isDue) this.#tickCores(Math.floor(lateTicks) - STALL_TICKS - 1);
     const replicas = [...this.replicas.values()];
     const isNeeded = replicas.some(({ raft }) => raft.hasVote);
     this.#hasOnlyShard = replicas.some(({ store }) => store.slots.count === SLOT_COUNT);
@@ -455,7 +455,7 @@ export class Host {
     return isBehind;
   }
 
-  #tickCores(): void {
+  #tickCores(droppedTicks: number): void {
     this.#ticks += 1;
     const { heartbeatTicks, tickMs } = this.#ports.config;
     const { tickedAtMs } = this.#ticker;
@@ -465,6 +465,7 @@ export class Host {
     if (isBeat) this.#beatAtMs = tickedAtMs;
     this.#wasTickQuiet = this.#quietTurns > 0;
     this.#replicas.each(({ raft }) => {
+      if (droppedTicks > 0) raft.reportStall(droppedTicks);
       raft.tick(isBeat, this.#wasTickQuiet);
       return false;
     });

@@ -6,7 +6,7 @@
 import { Code } from '@cashe/codec';
 import type { NodeRecord } from '@cashe/store';
 import type { ReplicaView } from '../context/replica-context.js';
-import { rejection } from '../control/rejection.js';
+import { rejection, unknown } from '../control/rejection.js';
 import type { AdminResponse } from '../ports.js';
 
 /** Polled until it returns a response. */
@@ -52,7 +52,7 @@ function outcomeOf(
   isNamed: boolean,
 ): AdminResponse | undefined {
   const { group, raft } = replica;
-  const { role, leaderId, currentTerm: term, transferTarget } = raft.status();
+  const { role, leaderId, currentTerm: term, transferTarget, hasSentTimeoutNow } = raft.status();
   const leading = nodes.find((node) => node.replicaId === leaderId);
   // Without a named target, the transfer succeeds if any other eligible voter leads.
   const isChoice = !isNamed && role !== 'leader' && leading?.cordoned === false && !leading.leaving;
@@ -64,8 +64,11 @@ function outcomeOf(
   if (leaderId === 0 || transferTarget === target.replicaId) return undefined;
   const leader = leading?.nodeId ?? `replica ${leaderId}`;
   const tried = `the leader transfer to ${target.nodeId} timed out`;
-  const now = role === 'leader' ? `${leader} is still the leader` : `${leader} leads now`;
-  return rejection(Code.ABORTED, `${tried}; ${now}: check ${target.nodeId}, or name another voter`);
+  const remedy = `check ${target.nodeId}, or name another voter`;
+  if (role !== 'leader') return unknown(Code.ABORTED, `${tried}; ${leader} leads now: ${remedy}`);
+  const still = `${tried}; ${leader} is still the leader`;
+  if (!hasSentTimeoutNow) return rejection(Code.ABORTED, `${still}: ${remedy}`);
+  return unknown(Code.ABORTED, `${still}, but ${target.nodeId} may yet take over`);
 }
 
 function namedTarget(

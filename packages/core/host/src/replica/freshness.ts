@@ -10,6 +10,7 @@ export class Freshness {
   #leaderCommit: LogIndex = 0;
   #lastContactMs = 0;
   #freshAtMs = 0;
+  #ledAtMs = 0;
 
   get leaderCommit(): LogIndex {
     return this.#leaderCommit;
@@ -29,12 +30,18 @@ export class Freshness {
     this.#lastContactMs = nowMs;
   }
 
+  /** Records that this replica was the leader at `atMs`, and has applied all it had committed. */
+  led(atMs: number): void {
+    this.#ledAtMs = Math.max(this.#ledAtMs, atMs);
+  }
+
   applied(index: LogIndex): void {
     if (index >= this.#leaderCommit) this.#freshAtMs = this.#lastContactMs;
   }
 
   /** Undefined until the replica has caught up with a leader since it started. */
   ageMs(nowMs: number): number | undefined {
-    return this.#freshAtMs === 0 ? undefined : nowMs - this.#freshAtMs;
+    const atMs = Math.max(this.#freshAtMs, this.#ledAtMs);
+    return atMs === 0 ? undefined : nowMs - atMs;
   }
 }

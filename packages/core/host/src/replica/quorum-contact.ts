@@ -11,11 +11,13 @@ export class QuorumContact {
   #electedMs = 0;
   /** In the far future for a lone voter. */
   #contactMs = 0;
+  #unprovenMs = 0;
 
   elected(nowMs: number): void {
     this.#responseMs.clear();
     this.#electedMs = nowMs;
     this.#contactMs = nowMs;
+    this.#unprovenMs = 0;
   }
 
   onResponse(from: ReplicaId, nowMs: number): void {
@@ -26,6 +28,17 @@ export class QuorumContact {
     this.#contactMs = quorumReached(configuration, (id) =>
       id === replicaId ? NEVER_SILENT_MS : (this.#responseMs.get(id) ?? this.#electedMs),
     );
+  }
+
+  /**
+   * Once per `spanMs`, returns the time of an earlier contact, and otherwise 0. The latest contact
+   * proves nothing yet, because a stalled leader reads old responses when it resumes.
+   */
+  takeProvenMs(nowMs: number, spanMs: number): number {
+    const [provenMs, contactMs] = [this.#unprovenMs, Math.min(this.#contactMs, nowMs)];
+    if (contactMs - provenMs < spanMs) return 0;
+    this.#unprovenMs = contactMs;
+    return provenMs;
   }
 
   silentMs(nowMs: number): number {

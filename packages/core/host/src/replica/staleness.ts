@@ -67,7 +67,14 @@ export class Staleness {
 
   tick(): void {
     const { leads, raft } = this.#replica;
-    if (leads) this.#quorumContact.tick(raft.status());
+    if (!leads) return;
+    const status = raft.status();
+    this.#quorumContact.tick(status);
+    if (!status.ownTermCommitted || status.appliedIndex < status.commitIndex) return;
+    // Otherwise a former leader's age would count from before its term.
+    const { clock, config } = this.#context;
+    const spanMs = config.electionTicksMax * config.tickMs;
+    this.#freshness.led(this.#quorumContact.takeProvenMs(clock.nowMs(), spanMs));
   }
 
   /** Reports the work on a snapshot, or else the catch-up. */

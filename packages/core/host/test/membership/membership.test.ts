@@ -174,6 +174,31 @@ describe('a leader transfer requested by an operator', () => {
     expect(other.leads).toBe(true);
   });
 
+  it('has no effect if the target fails before it is asked to campaign', async () => {
+    const { client, leader, down, transfer } = await ready();
+    down.pause();
+    await client.write(leader, [set('a', '1')]);
+    expect(await transfer(down.nodeId)).toMatchObject({
+      outcome: Outcome.NOT_COMMITTED,
+      message: expect.stringContaining('timed out'),
+    });
+  });
+
+  it('leaves a former leader with the age of its last contact with a quorum', async () => {
+    const { sim, leader, other, transfer } = await ready();
+    await sim.time.run(10_000);
+    other.syncMs = 200;
+    const done = transfer(other.nodeId);
+    let ageMs: number | undefined;
+    const sample = (): void => {
+      if (leader.leads) sim.time.after(1, sample);
+      else ageMs = leader.replica.ageMs();
+    };
+    sample();
+    await done;
+    expect(ageMs).toBeLessThan(1_000);
+  });
+
   it('succeeds if the target is paused briefly', async () => {
     const { sim, other, transfer } = await ready();
     await sim.converge();
@@ -203,6 +228,7 @@ describe('a leader transfer requested by an operator', () => {
   it('is tried once if the target just failed; writes pause, then resume', async () => {
     const { sim, client, leader, down, transfer } = await ready();
     const { term } = leader.replica;
+    await sim.converge();
     down.pause();
     const startedMs = sim.time.nowMs;
     const writes: WriteResponse[] = [];
@@ -211,7 +237,7 @@ describe('a leader transfer requested by an operator', () => {
     );
     const response = await transfer(down.nodeId);
     expect(response).toMatchObject({ result: 'rejected', code: Code.ABORTED });
-    expect(response).toMatchObject({ outcome: Outcome.NOT_COMMITTED });
+    expect(response).toMatchObject({ outcome: Outcome.UNKNOWN });
     expect(response).toMatchObject({
       message: expect.stringContaining(`${leader.nodeId} is still the leader`),
     });
@@ -226,7 +252,7 @@ describe('a leader transfer requested by an operator', () => {
     const { sim, client, leader, down, transfer } = await ready();
     const { term } = leader.replica;
     down.pause();
-    expect(await transfer(down.nodeId)).toMatchObject({ outcome: Outcome.NOT_COMMITTED });
+    expect(await transfer(down.nodeId)).toMatchObject({ outcome: Outcome.UNKNOWN });
     expect(await client.write(leader, [set('a', '1')])).toMatchObject({ code: Code.OK });
     down.resume();
     await sim.time.run(1_000);

@@ -229,7 +229,9 @@ export const clusterSchemas: ClusterSchemas = {
         responseSchema('GroupLeader', { group: integer }),
         outcomeHeader,
       ),
-      409: errorResponse('The transfer failed and the leader is unchanged (ABORTED).'),
+      409: errorResponse(
+        'The transfer failed (ABORTED). If its outcome is unknown, the leader may change.',
+      ),
       ...otherErrors,
     },
   },

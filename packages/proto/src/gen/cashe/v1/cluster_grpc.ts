@@ -248,8 +248,8 @@ export const ClusterService = {
   },
   /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
-   * wait during the attempt. If the voter does not take over within an election timeout, the call
-   * fails with ABORTED (not committed) and the leader stays in place.
+   * wait during the attempt. If the voter does not take over in time, the call fails with ABORTED.
+   * The outcome is unknown if the voter was already asked to campaign, because it may still do so.
    */
   transferLeadership: {
     path: "/cashe.v1.Cluster/TransferLeadership" as const,
@@ -425,8 +425,8 @@ export interface ClusterServer extends UntypedServiceImplementation {
   cancelReshard: handleUnaryCall<CancelReshardRequest, CancelReshardResponse>;
   /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
-   * wait during the attempt. If the voter does not take over within an election timeout, the call
-   * fails with ABORTED (not committed) and the leader stays in place.
+   * wait during the attempt. If the voter does not take over in time, the call fails with ABORTED.
+   * The outcome is unknown if the voter was already asked to campaign, because it may still do so.
    */
   transferLeadership: handleUnaryCall<TransferLeadershipRequest, TransferLeadershipResponse>;
   /** GetAccess returns the access policy. The read is linearizable. Requires the admin permission. */
@@ -714,8 +714,8 @@ export interface ClusterClient extends Client {
   ): ClientUnaryCall;
   /**
    * TransferLeadership makes one attempt to transfer a group's leadership to another voter. Writes
-   * wait during the attempt. If the voter does not take over within an election timeout, the call
-   * fails with ABORTED (not committed) and the leader stays in place.
+   * wait during the attempt. If the voter does not take over in time, the call fails with ABORTED.
+   * The outcome is unknown if the voter was already asked to campaign, because it may still do so.
    */
   transferLeadership(
     request: TransferLeadershipRequest,
