@@ -1,5 +1,5 @@
 #!/bin/sh
-# Writes what is generated: TypeScript from proto/, and development certificates.
+# Writes what is generated: code from proto/, and development certificates.
 set -eu
 umask 022
 cd "$(dirname "$0")"
@@ -34,6 +34,7 @@ buf() {
 generate_proto() { # $1: directory that stands for the repository root
   buf build --as-file-descriptor-set -o "$scratch/descriptor.binpb"
   node packages/proto/scripts/generate-proto.mjs "$scratch/descriptor.binpb" "$1/packages/proto/src"
+  node scripts/generators/generate-languages.mjs "$scratch/descriptor.binpb" "$1/packages"
   buf build proto --as-file-descriptor-set -o "$scratch/descriptor.json"
   node scripts/generators/generate-client.mjs "$scratch/descriptor.json" "$1/packages"
   node packages/server/scripts/generate-rest.mjs "$scratch/descriptor.json" "$1/packages/server/src/frontends/rest/gen"
@@ -48,8 +49,8 @@ check_proto() {
   buf lint
   buf breaking proto --against proto/baseline.binpb
   generate_proto "$scratch/check"
-  for part in $(cd "$scratch/check" && find packages -type d -name gen) packages/proto/src; do
-    diff -rq "$scratch/check/$part" "$part" >&2 ||
+  for part in $(cd "$scratch/check" && find packages -type d \( -name gen -o -name v1 \)) packages/proto/src; do
+    diff -rq -x __pycache__ "$scratch/check/$part" "$part" >&2 ||
       fail "$part is not what proto/ generates; run ./gen.sh proto"
   done
 }

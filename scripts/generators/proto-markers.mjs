@@ -85,6 +85,15 @@ export const camelCase = (name) => name.replace(/_(.)/g, (_, letter) => letter.t
 
 export const withoutMarkers = (comment) => comment.replace(MARKER_LINES, '');
 
+/** Removes the markers from the comments of file descriptors. */
+export function stripMarkers(files) {
+  for (const location of files.flatMap((file) => file.sourceCodeInfo.location)) {
+    for (const side of ['leadingComments', 'trailingComments']) {
+      if (location[side] !== '') location[side] = withoutMarkers(location[side]);
+    }
+  }
+}
+
 /** Returns a declaration's markers as an object: `+paging.next_token=x` is `paging.nextToken`. */
 export function rulesOf({ name, file, marked }, kind) {
   const rules = {};

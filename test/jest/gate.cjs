@@ -14,6 +14,7 @@ const required = [
   'test/repository/gen.test.ts',
   'test/repository/tidy.test.ts',
   'test/system/grpcurl.test.ts',
+  'test/system/languages.test.ts',
   'test/system/redis-failover.test.ts',
   'test/system/rest-curl.test.ts',
   'tools/simulator/test/mutants/mutants.test.ts',

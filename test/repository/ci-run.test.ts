@@ -50,6 +50,7 @@ beforeAll(() => {
   for (const path of [
     ...programs.map((name) => `bin/${name}`),
     ...['memory-test.sh', 'compose-test.sh', 'helm/test.sh'].map((name) => `deploy/${name}`),
+    '.ci/lint-languages',
     '.ci/node/node_modules/.bin/node',
   ]) {
     mkdirSync(dirname(join(home, path)), { recursive: true });
@@ -113,6 +114,7 @@ it.each([
   ['quick --all', '*nodejs=26'],
   ['medium', 'npm run test:medium'],
   ['slow', '*bundle-command*'],
+  ['', 'lint-languages*'],
   ['soak', '*--one-shard*'],
   ['mutants', '*mutants*'],
 ])('fails `%s` if %s fails', (args, pattern) => {

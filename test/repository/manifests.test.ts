@@ -23,5 +23,7 @@ it('the packages, the image and the changelog name the same version', () => {
   const { version } = rootManifest;
   expect(published.filter((manifest) => manifest.version !== version)).toEqual([]);
   expect(readFileSync(join(root, 'Dockerfile'), 'utf8')).toContain(`ARG VERSION=${version}\n`);
+  const python = readFileSync(join(root, 'packages/python/pyproject.toml'), 'utf8');
+  expect(python).toContain(`\nversion = "${version}"\n`);
   expect(readFileSync(join(root, 'CHANGELOG.md'), 'utf8')).toContain(`\n## ${version}\n`);
 });

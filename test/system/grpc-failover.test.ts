@@ -11,7 +11,7 @@ import { credentials } from '@grpc/grpc-js';
 import { afterAll, beforeAll, expect, it } from '@jest/globals';
 import { TestCa } from '../../packages/server/test/support/certificates.js';
 import { until } from '../../packages/server/test/support/until.js';
-import { buildRecipes, languages, startRecipe } from './support/grpc-recipes.js';
+import { buildExamples, languages, startExample } from './support/languages.js';
 import { Project } from './support/projects.js';
 
 const TIMEOUT_MS = 600_000;
@@ -66,7 +66,7 @@ class Example {
   #onLine = (): void => undefined;
 
   constructor(name: string) {
-    this.#programs = languages.map((language) => startRecipe(project, language, name));
+    this.#programs = languages.map((language) => startExample(project, language, name));
     running.push(...this.#programs);
     this.exited = Promise.all(this.#programs.map((program) => this.#follow(program)));
     this.exited.catch(() => undefined);
@@ -97,7 +97,7 @@ class Example {
 }
 
 beforeAll(async () => {
-  await buildRecipes(project);
+  await buildExamples(project);
   const ca = new TestCa();
   const client = ca.client('example');
   const pairs = { client, n0: ca.node('n0'), n1: ca.node('n1'), n2: ca.node('n2') };
@@ -115,9 +115,12 @@ beforeAll(async () => {
     routes: { portCount: () => 0, plan: (places) => Promise.all(places.map(routeOf)) },
   });
   const { endpoints } = cluster;
-  project.env['CASHE_ADDRESSES'] = (await Promise.all(endpoints.map((one) => proxyTo(one)))).join(
-    ',',
-  );
+  Object.assign(project.env, {
+    CASHE_URL: `cashes://${await Promise.all(endpoints.map((one) => proxyTo(one)))}`,
+    CASHE_TLS_CA: 'certs/ca.crt',
+    CASHE_TLS_CERT: 'certs/client.crt',
+    CASHE_TLS_KEY: 'certs/client.key',
+  });
   cashe = await connect({
     endpoints,
     tls: { ca: ca.cert, ...client },
@@ -150,9 +153,9 @@ it(
       return example.lines;
     }
     const lines = await run('12', () => cashe.delete('price:9'));
-    expect(lines).toEqual(['miss', 'miss', 'not cached 12', 'not cached 12']);
-    expect(await run('15')).toContain('cached 15');
-    expect(await run()).toEqual(['hit 15', 'hit 15']);
+    expect(lines).toEqual(['miss', 'miss', '12', '12']);
+    expect(await run('15')).toEqual(['miss', 'miss', '15', '15']);
+    expect(await run()).toEqual(['15', '15']);
   },
   TIMEOUT_MS,
 );
@@ -194,7 +197,7 @@ it(
         const limit = AbortSignal.timeout(5_000);
         await until(async () => {
           const unanswered = Number(await cashe.get('visits:home')) - counter.lines.length;
-          // A program that has not reconnected to this node yet finishes its half.
+          // A program that calls another node finishes its half.
           return unanswered >= 2 || counter.lines.length >= total + BURST / 2 || limit.aborted;
         });
         await victim.kill();

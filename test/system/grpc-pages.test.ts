@@ -115,7 +115,6 @@ beforeAll(async () => {
   Object.assign(project.env, {
     PATH: `${project.path('bin')}:${project.env.PATH}`,
     CASHE_ENDPOINT: adapted('localhost:3000'),
-    no_grpc_proxy: '127.0.0.1',
   });
 });
 afterEach(() => Promise.all(programs.splice(0).map((program) => program.kill())));
@@ -153,11 +152,20 @@ describe('on the cluster of npm start', () => {
     expect(await runProgram(code)).toBe(output);
   });
 
-  it('the Python example runs without TLS', async () => {
+  it('the Python example runs with the package from the checkout, and from git', async () => {
     const [, commands, output] = section(GUIDE, 'Python').blocks;
-    const addresses = adapted('127.0.0.1:3000,127.0.0.1:3001,127.0.0.1:3002');
-    const code = commands.replaceAll('/tmp/example', 'example');
-    expect(await shell(`export CASHE_ADDRESSES=${addresses}\n${code}`)).toBe(output);
+    const [fromGit] = /^pip install 'git.+/m.exec(readPage('packages/python/README.md'));
+    const folder = 'packages/python';
+    cpSync(join(repository, folder), project.path(folder), { recursive: true });
+    /** Debian's packages supply the dependencies. */
+    const inNewEnvironment = (code: string): Promise<string> =>
+      shell(`python3 -m venv --clear --without-pip --system-site-packages venv
+        . venv/bin/activate
+        pip() { python3 -m pip "$@" --no-index --no-build-isolation >&2; }
+        export CASHE_URL=${adapted('localhost:3000')}\n${code}`);
+    expect(await inNewEnvironment(commands)).toBe(output);
+    const install = fromGit.replace('/path/to/cashe', repository);
+    expect(await inNewEnvironment(commands.replace(/^pip .+/, install))).toBe('2\n');
   });
 
   it('the counter stays exact while the leader is killed', async () => {
@@ -177,17 +185,15 @@ describe('on the cluster of npm start', () => {
     const watcher = startProgram(section(GUIDE, 'Watch keys').blocks[0]);
     const url = adapted('cashe://localhost:3000');
     await using cashe = await connect(url, { timeoutMs: 60_000, connectTimeoutMs: 60_000 });
-    await watcher.lines(1);
     await cashe.set('config:a', 'before');
-    await watcher.lines(2);
+    await watcher.lines(1);
     // The watcher stands still, so that it cannot resume before the write.
     watcher.program.child.kill('SIGSTOP');
     process.kill(await pidOf('raft0'), 'SIGKILL');
     await cashe.set('config:a', 'meanwhile');
     watcher.program.child.kill('SIGCONT');
     await cashe.set('config:b', 'after');
-    expect(await watcher.lines(4)).toEqual([
-      'read all keys now',
+    expect(await watcher.lines(3)).toEqual([
       'config:a before',
       'config:a meanwhile',
       'config:b after',

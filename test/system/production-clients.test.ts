@@ -3,7 +3,7 @@
 // Go, Python and gRPC packages.
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, readFileSync, rmSync, symlinkSync } from 'node:fs';
+import { chmodSync, readFileSync, symlinkSync } from 'node:fs';
 import { createConnection, createServer } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
@@ -11,11 +11,11 @@ import { pipeline } from 'node:stream';
 import { text } from 'node:stream/consumers';
 import { freePorts } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { until } from '../../packages/server/test/support/until.js';
 import { codeBlocks, readPage } from '../docs/markdown.js';
 import { casheCommand, ExampleCluster } from './support/example-cluster.js';
-import { buildRecipes, type Language, languages, startRecipe } from './support/grpc-recipes.js';
+import { buildExamples, type Language, languages, startExample } from './support/languages.js';
 import { Project, repository } from './support/projects.js';
 
 const PRODUCTION = readPage('docs/operating/production.md');
@@ -58,22 +58,26 @@ function localize(file: string, host = ''): void {
 
 /** Resolves to what the counter printed for one visit: a count, or its error. */
 async function count(language: Language, env: NodeJS.ProcessEnv = {}): Promise<string> {
-  const program = startRecipe(project, language, 'counter', { ...settings, ...env });
+  const program = startExample(project, language, 'counter', { ...settings, ...env });
   programs.push(program);
   program.stdin.on('error', () => undefined).end('home\n');
   const ended = [text(program.stdout), text(program.stderr), once(program, 'exit')] as const;
   const [output, errors] = await Promise.all(ended);
   // Only the error itself counts, and not what the library has logged before it.
-  return output || errors.replace(/^.*?^(?=panic|Traceback)/ms, '');
+  return output || errors.trimEnd().split('\n').at(-1);
 }
 
 const countInBoth = (env?: NodeJS.ProcessEnv): Promise<string[]> =>
   Promise.all(languages.map((language) => count(language, env)));
 const both = (pattern: RegExp): unknown[] => languages.map(() => expect.stringMatching(pattern));
 const COUNTED = /^\d+\n$/;
+const billingOf = (folder: string) => ({
+  CASHE_TLS_CERT: `${folder}/client/billing.crt`,
+  CASHE_TLS_KEY: `${folder}/client/billing.key`,
+});
 
 beforeAll(async () => {
-  await buildRecipes(project);
+  await buildExamples(project);
   ports = await freePorts(6);
   symlinkSync(join(repository, 'node_modules'), project.path('node_modules'));
   project.write('bin/cashe', `#!/bin/sh\nexec '${process.execPath}' '${casheCommand}' "$@"`);
@@ -87,19 +91,14 @@ beforeAll(async () => {
   }
   await asAdmin(`cashe status --wait 100\n${tokenCommands}
     cashe cert create-ca --dir=other && cashe cert issue client/billing --dir=other`);
-  const variables = await asAdmin(`${setup}env | grep -E '^CASHE_(ADDRESSES|TOKEN_FILE)='`);
+  const variables = await asAdmin(`${setup}env | grep -E '^CASHE_(URL|TLS_CA|TOKEN_FILE)='`);
   settings = Object.fromEntries(variables.match(/.+/g).map((line) => line.split('=')));
-  cashe = await connect(settings['CASHE_ADDRESSES'], {
+  cashe = await connect(settings['CASHE_URL'], {
     tls: { ca: project.path('cluster/ca.crt') },
     token: { file: project.path('cluster/shop.token') },
     timeoutMs: 100_000,
     connectTimeoutMs: 100_000,
   });
-});
-
-beforeEach(async () => {
-  rmSync(project.path('certs'), { recursive: true });
-  await asAdmin(setup);
 });
 
 afterEach(async () => {
@@ -120,46 +119,41 @@ it('serves a client certificate from when it is bound until it is unbound', asyn
   const [, unbind] = /`(cashe access unbind .+?)`/.exec(PRODUCTION);
   const options = `${tls}, timeoutMs: 60_000, connectTimeoutMs: 60_000,`;
   project.write('billing.mjs', application.replace(/tls: .*\n *token: .*/, options));
-  const withoutToken = { CASHE_TOKEN_FILE: '' };
-  await asAdmin(
-    `${issue}\nfor end in crt key; do cp cluster/client/billing.$end certs/client.$end; done`,
-  );
+  const withoutToken = { CASHE_TOKEN_FILE: '', ...billingOf('cluster') };
+  await asAdmin(issue);
   expect(await countInBoth(withoutToken)).toEqual(both(/client\/billing/));
   expect(await asAdmin(`${bind}\nnode billing.mjs`)).toMatch(/^hello\n$/m);
   expect(await countInBoth(withoutToken)).toEqual(both(COUNTED));
   await expect(asAdmin(`${unbind}\nnode billing.mjs`)).rejects.toThrow('PERMISSION_DENIED');
 });
 
-describe('the Go and Python recipes', () => {
-  it('take host names and a token, also one name, or a name that does not resolve', async () => {
+describe('the Go and Python packages', () => {
+  it('take host names and a token, also one name, or a token in the URL', async () => {
     const one = `localhost:${ports[0]}`;
-    // The unknown service fails the lookup without a DNS query.
-    for (const addresses of [settings['CASHE_ADDRESSES'], one, `localhost:unknown,${one}`]) {
-      expect(await countInBoth({ CASHE_ADDRESSES: addresses })).toEqual(both(COUNTED));
+    for (const url of [settings['CASHE_URL'], one]) {
+      expect(await countInBoth({ CASHE_URL: url })).toEqual(both(COUNTED));
     }
+    const token = readFileSync(project.path('cluster/shop.token'), 'utf8').trim();
+    const withToken = { CASHE_URL: `cashes://shop:${token}@${one}`, CASHE_TOKEN_FILE: '' };
+    expect(await countInBoth(withToken)).toEqual(both(COUNTED));
     expect(await countInBoth({ CASHE_TOKEN_FILE: '' })).toEqual(both(/anonymous/));
   });
 
-  // The deadline of a call would end with another error.
   it.each([
-    ['CA', 'cp other/ca.crt certs', {}],
-    [
-      'client certificate',
-      'for end in crt key; do cp other/client/billing.$end certs/client.$end; done',
-      {},
-    ],
-    ['server name', '', { CASHE_TLS_SERVER_NAME: 'elsewhere' }],
-  ])('name a wrong %s while they connect, although a node is down', async (_, change, env) => {
-    await asAdmin(change);
+    ['CA', { CASHE_TLS_CA: 'other/ca.crt' }],
+    ['default CA', { CASHE_TLS_CA: '' }],
+    ['client certificate', billingOf('other')],
+    ['server name', { CASHE_TLS_SERVER_NAME: 'elsewhere' }],
+  ])('name a wrong %s while they connect, although a node is down', async (_, env) => {
     const [unused] = await freePorts(1);
-    const addresses = `${settings['CASHE_ADDRESSES']},localhost:${unused}`;
-    const errors = await countInBoth({ ...env, CASHE_ADDRESSES: addresses });
-    expect(errors).toEqual(both(/no node accepts the connection: .*certificate/));
+    const addresses = `${settings['CASHE_URL']},localhost:${unused}`;
+    const errors = await countInBoth({ ...env, CASHE_URL: addresses });
+    expect(errors).toEqual(both(/(no node has served the call|unauthenticated): .*certificate/i));
   });
 
   it('end a watch that the cluster rejects', async () => {
     const watchers = languages.map((language) =>
-      startRecipe(project, language, 'watch', { ...settings, CASHE_TOKEN_FILE: '' }),
+      startExample(project, language, 'watch', { ...settings, CASHE_TOKEN_FILE: '' }),
     );
     programs.push(...watchers);
     expect(await Promise.all(watchers.map(({ stderr }) => text(stderr)))).toEqual(
@@ -170,16 +164,18 @@ describe('the Go and Python recipes', () => {
   it('resume a watch after the loss of its node, and after a token rotation', async () => {
     // The watches begin on the first node, because the second address opens only later.
     const [laterPort] = await freePorts(1);
-    const env = { ...settings, CASHE_ADDRESSES: `localhost:${ports[0]},localhost:${laterPort}` };
+    const env = { ...settings, CASHE_URL: `localhost:${ports[0]},localhost:${laterPort}` };
     const watchers = languages.map((language) => {
-      const program = startRecipe(project, language, 'watch', env);
+      const program = startExample(project, language, 'watch', env);
       const lines: string[] = [];
       createInterface(program.stdout).on('line', (line) => lines.push(line));
       programs.push(program);
       return { program, lines };
     });
     const printed = (count: number): Promise<void> =>
-      until(() => watchers.every(({ lines }) => lines.length >= count), `${count} lines`);
+      until(() => watchers.every(({ lines }) => lines.length >= count), `${count} lines`).catch(
+        () => expect(watchers.map(({ lines }) => lines.length)).toEqual([count, count]),
+      );
 
     await printed(1);
     await cashe.set('config:a', 'before');
@@ -193,10 +189,10 @@ describe('the Go and Python recipes', () => {
     await cashe.set('config:b', 'rotated');
     await printed(4);
     const expected = [
-      'read all keys now',
-      'config:a before',
-      'config:a meanwhile',
-      'config:b rotated',
+      'config',
+      'config config:a=before',
+      'config config:a=meanwhile',
+      'config config:a=meanwhile config:b=rotated',
     ];
     expect(watchers.map(({ lines }) => lines)).toEqual([expected, expected]);
   });

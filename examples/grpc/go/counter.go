@@ -6,15 +6,18 @@ import (
 	"fmt"
 	"os"
 
-	cashe "example/cashe/v1"
-	"google.golang.org/grpc"
+	"cashe"
+	pb "cashe/v1"
 )
 
 // counter counts a visit for each page name on standard input, and prints the page's total.
-func counter(ctx context.Context, conn *grpc.ClientConn) {
-	kv := cashe.NewKVClient(conn)
+func counter(ctx context.Context, client *cashe.Client) error {
 	for pages := bufio.NewScanner(os.Stdin); pages.Scan(); {
-		visits := must(kv.Increment(ctx, &cashe.IncrementRequest{Key: "visits:" + pages.Text()}))
+		visits, err := client.KV.Increment(ctx, &pb.IncrementRequest{Key: "visits:" + pages.Text()})
+		if err != nil {
+			return err
+		}
 		fmt.Println(visits.Count)
 	}
+	return nil
 }

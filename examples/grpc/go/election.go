@@ -7,26 +7,31 @@ import (
 	"os"
 	"time"
 
-	"google.golang.org/grpc"
+	"cashe"
 )
 
-// election campaigns to be the scheduler, and again if it is deposed. A leader resigns when standard input ends.
-func election(ctx context.Context, conn *grpc.ClientConn) {
-	inputEnded := make(chan struct{})
+// election campaigns to be the scheduler, also after it was deposed. A leader resigns when standard
+// input ends.
+func election(ctx context.Context, client *cashe.Client) error {
+	host, err := os.Hostname()
+	if err != nil {
+		return err
+	}
+	inputEnded := make(chan error, 1)
 	go func() {
-		must(io.Copy(io.Discard, os.Stdin))
+		_, err := io.Copy(io.Discard, os.Stdin)
+		inputEnded <- err
 		close(inputEnded)
 	}()
-	leadership := newLock(conn, "scheduler", must(os.Hostname()), 20*time.Second)
-	for resigned := false; !resigned; {
-		check(leadership.hold(ctx, func(leading context.Context, token uint64) {
-			fmt.Println("elected", token)
-			select { // the leader's work goes here
-			case <-leading.Done():
-				fmt.Println("deposed", token)
-			case <-inputEnded:
-				resigned = true
-			}
-		}))
-	}
+	options := cashe.LockOptions{Name: host, TTL: 20 * time.Second}
+	return client.Elect(ctx, "scheduler", options, func(leading context.Context, token uint64) error {
+		fmt.Println("elected", token)
+		select { // the leader's work goes here
+		case <-leading.Done():
+			fmt.Println("deposed", token)
+			return leading.Err()
+		case err := <-inputEnded:
+			return err
+		}
+	})
 }

@@ -1,28 +1,45 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"os"
+	"io"
 	"strconv"
 	"time"
 
-	cashe "example/cashe/v1"
-	"google.golang.org/grpc"
+	"cashe"
+	pb "cashe/v1"
 )
 
-// lock adds each amount on standard input to a balance under a lock. It prints the balance and the token.
-func lock(ctx context.Context, conn *grpc.ClientConn) {
-	kv, balanceLock := cashe.NewKVClient(conn), newLock(conn, "lock:balance", "", 30*time.Second)
-	for amounts := bufio.NewScanner(os.Stdin); amounts.Scan(); {
-		balance := must(strconv.Atoi(amounts.Text()))
-		check(balanceLock.hold(ctx, func(held context.Context, token uint64) {
-			if old := must(kv.Get(held, &cashe.GetRequest{Key: "balance"})); old.Found {
-				balance += must(strconv.Atoi(string(old.Value)))
-			}
-			must(kv.Set(held, &cashe.SetRequest{Key: "balance", Value: []byte(strconv.Itoa(balance))}))
-			fmt.Println(balance, token)
-		}))
+// lock adds each amount on standard input to a balance under a lock. It prints the balance and the
+// token.
+func lock(ctx context.Context, client *cashe.Client) error {
+	var amount int
+	add := func(held context.Context, token uint64) error {
+		old, err := client.KV.Get(held, &pb.GetRequest{Key: "balance"})
+		balance := 0
+		if old.GetFound() {
+			balance, err = strconv.Atoi(string(old.Value))
+		}
+		if err != nil {
+			return err
+		}
+		value := strconv.Itoa(balance + amount)
+		_, err = client.KV.Set(held, &pb.SetRequest{Key: "balance", Value: []byte(value)})
+		if err == nil {
+			fmt.Println(value, token)
+		}
+		return err
+	}
+	for {
+		if _, err := fmt.Scan(&amount); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		options := cashe.LockOptions{TTL: 30 * time.Second}
+		if err := client.WithLock(ctx, "lock:balance", options, add); err != nil {
+			return err
+		}
 	}
 }

@@ -3,22 +3,40 @@ package main
 import (
 	"context"
 	"fmt"
+	"sort"
+	"strings"
 
-	cashe "example/cashe/v1"
-	"google.golang.org/grpc"
+	"cashe"
+	pb "cashe/v1"
+	"google.golang.org/protobuf/proto"
 )
 
-// watch prints each change of the keys that begin with "config:".
-func watch(ctx context.Context, conn *grpc.ClientConn) {
-	isFirst := true
-	request := &cashe.WatchRequest{Prefix: "config:"}
-	check(resumingWatch(ctx, cashe.NewKVClient(conn), request, func(response *cashe.WatchResponse) {
-		if isFirst || response.Gap != nil {
-			fmt.Println("read all keys now")
+// watch keeps a copy of the keys that begin with "config:", and prints it whenever it has changed.
+func watch(ctx context.Context, client *cashe.Client) error {
+	config := map[string]string{}
+	request := &pb.WatchRequest{Prefix: "config:", CurrentValues: proto.Bool(true)}
+	return client.Watch(ctx, request, func(response *pb.WatchResponse) error {
+		phase := response.GetPhase()
+		if phase == pb.WatchPhase_WATCH_PHASE_BEGIN {
+			config = map[string]string{}
 		}
-		isFirst = false
 		for _, change := range response.Changes {
-			fmt.Println(change.Key, string(change.Value))
+			if change.Kind == pb.ChangeKind_CHANGE_KIND_SET {
+				config[change.Key] = string(change.Value)
+			} else {
+				delete(config, change.Key)
+			}
 		}
-	}))
+		// In the other phases, the copy is incomplete.
+		isChange := phase == pb.WatchPhase_WATCH_PHASE_CHANGES && len(response.Changes) > 0
+		if phase == pb.WatchPhase_WATCH_PHASE_COMPLETE || isChange {
+			line := []string{"config"}
+			for key, value := range config {
+				line = append(line, key+"="+value)
+			}
+			sort.Strings(line)
+			fmt.Println(strings.Join(line, " "))
+		}
+		return nil
+	})
 }

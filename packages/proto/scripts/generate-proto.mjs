@@ -15,7 +15,7 @@ import {
   FileDescriptorProtoSchema,
   FileDescriptorSetSchema,
 } from '@bufbuild/protobuf/wkt';
-import { withoutMarkers } from '../../../scripts/generators/proto-markers.mjs';
+import { stripMarkers } from '../../../scripts/generators/proto-markers.mjs';
 
 const options = [
   'env=both',
@@ -45,11 +45,7 @@ function readDescriptors(withoutFolder = 'google/') {
   const bytes = readFileSync(descriptorFile);
   const set = fromBinary(FileDescriptorSetSchema, bytes, { readUnknownFields: false });
   set.file = set.file.filter(({ name }) => !name.startsWith(withoutFolder));
-  for (const location of set.file.flatMap((file) => file.sourceCodeInfo.location)) {
-    for (const side of ['leadingComments', 'trailingComments']) {
-      if (location[side] !== '') location[side] = withoutMarkers(location[side]);
-    }
-  }
+  stripMarkers(set.file);
   return set;
 }
 

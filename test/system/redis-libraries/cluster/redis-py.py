@@ -11,19 +11,19 @@ client = None
 
 
 def connect():
-    return redis.RedisCluster(startup_nodes=[ClusterNode('127.0.0.1', int(port)) for port in ports])
+    return redis.RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", int(port)) for port in ports])
 
 
 for line in sys.stdin:
     try:
         client = client or connect()
-        if line.strip() == 'list':
+        if line.strip() == "list":
             # redis-py 4.3 keeps a node's former role when it reloads the map.
             with connect() as fresh:
-                keys = set(fresh.scan_iter(f'{name}:*', count=100))
+                keys = set(fresh.scan_iter(f"{name}:*", count=100))
                 print(len(fresh.get_primaries()), len(keys), flush=True)
         else:
-            print(sum(client.incr(f'{name}:{at}') for at in range(30)), flush=True)
+            print(sum(client.incr(f"{name}:{at}") for at in range(30)), flush=True)
     except Exception as error:
         # redis-py 4.3 fails in its own code when it reloads the map after losing a primary.
         client = None

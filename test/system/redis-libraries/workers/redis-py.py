@@ -9,15 +9,15 @@ from redis.cluster import ClusterNode
 
 logging.disable()
 ports, name = sys.argv[1:]
-nodes = [('127.0.0.1', int(port)) for port in ports.split(',')]
+nodes = [("127.0.0.1", int(port)) for port in ports.split(",")]
 
 
 def connect():
-    if name == 'redis-py-cluster':
+    if name == "redis-py-cluster":
         startup_nodes = [ClusterNode(*node) for node in nodes]
         return redis.RedisCluster(startup_nodes=startup_nodes, client_name=name)
     sentinel = redis.Sentinel(nodes, socket_timeout=3)
-    return sentinel.master_for('jobs', socket_timeout=5, client_name=name)
+    return sentinel.master_for("jobs", socket_timeout=5, client_name=name)
 
 
 shared = None
@@ -27,13 +27,13 @@ def listen(client):
     with client.pubsub(ignore_subscribe_messages=True) as subscriber:
         subscriber.subscribe(name)
         for message in subscriber.listen():
-            client.set(f'{name}:heard', message['data'])
+            client.set(f"{name}:heard", message["data"])
 
 
 def pop(client):
-    popped = client.blpop(f'{name}:jobs', timeout=2)
+    popped = client.blpop(f"{name}:jobs", timeout=2)
     if popped is not None:
-        client.set(f'{name}:popped', popped[1])
+        client.set(f"{name}:popped", popped[1])
 
 
 def repeat(step):

@@ -9,17 +9,17 @@ from django.test import Client
 from django.urls import path
 from django.views.decorators.cache import cache_page
 
-backend = {'BACKEND': 'django.core.cache.backends.redis.RedisCache', 'LOCATION': sys.argv[1]}
-settings.configure(ALLOWED_HOSTS=['*'], ROOT_URLCONF=__name__, CACHES={'default': backend})
+backend = {"BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": sys.argv[1]}
+settings.configure(ALLOWED_HOSTS=["*"], ROOT_URLCONF=__name__, CACHES={"default": backend})
 django.setup()
 
-values = {f'key:{n}': f'{n:04}' * 256 for n in range(2000)}
+values = {f"key:{n}": f"{n:04}" * 256 for n in range(2000)}
 assert cache.set_many(values, 3600) == []
 assert cache.get_many(values) == values
 cache.delete_many(values)
 assert cache.get_many(values) == {}
 
-PAGE = b'page' * 500_000
+PAGE = b"page" * 500_000
 renders = 0
 
 
@@ -30,8 +30,8 @@ def report(request):
     return HttpResponse(PAGE)
 
 
-urlpatterns = [path('report', report)]
+urlpatterns = [path("report", report)]
 for _ in range(2):
-    response = Client().get('/report')
+    response = Client().get("/report")
     assert (response.status_code, response.content) == (200, PAGE)
 assert renders == 1

@@ -1,5 +1,5 @@
-# A worker starts on a full cluster and works off the backlog. Celery pops a task and then records it
-# as unacknowledged, and a producer may have taken the freed memory in between.
+# A worker starts on a full cluster and works off the backlog. Celery pops a task and then records
+# it as unacknowledged, and a producer may have taken the freed memory in between.
 import sys
 import threading
 
@@ -7,7 +7,7 @@ from celery import Celery
 from celery.contrib.testing.worker import start_worker
 from kombu.exceptions import OperationalError
 
-app = Celery('full', broker=sys.argv[1])
+app = Celery("full", broker=sys.argv[1])
 app.conf.update(task_acks_late=True, task_publish_retry=False)
 done = []
 finished = threading.Semaphore(0)
@@ -18,10 +18,10 @@ def fill(is_first):
     for size in (12000, 0):
         try:
             while True:
-                work.delay(is_first, 'x' * size)
+                work.delay(is_first, "x" * size)
                 count += 1
         except OperationalError as error:
-            assert 'maxmemory' in str(error), error
+            assert "maxmemory" in str(error), error
     return count
 
 

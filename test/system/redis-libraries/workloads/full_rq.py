@@ -1,5 +1,5 @@
-# A worker starts on a full cluster and works off the backlog, while a producer takes the memory that
-# its first jobs free.
+# A worker starts on a full cluster and works off the backlog, while a producer takes the memory
+# that its first jobs free.
 import os
 import sys
 
@@ -16,10 +16,10 @@ def fill():
     for size in (12000, 0):
         try:
             while True:
-                queue.enqueue('builtins.len', os.urandom(size), result_ttl=0)
+                queue.enqueue("builtins.len", os.urandom(size), result_ttl=0)
                 count += 1
         except ResponseError as error:
-            assert 'maxmemory' in str(error), error
+            assert "maxmemory" in str(error), error
     return count
 
 
@@ -36,6 +36,6 @@ class Worker(SimpleWorker):
 jobs = [fill()]
 assert jobs[0] > 50
 worker = Worker([queue], connection=connection)
-worker.work(burst=True, logging_level='ERROR')
+worker.work(burst=True, logging_level="ERROR")
 assert worker.done == sum(jobs), (worker.done, jobs)
 assert queue.count == 0

@@ -10,13 +10,13 @@ writer = redis.Redis.from_url(sys.argv[1])
 
 
 def reads():
-    return writer.info('commandstats')['cmdstat_get']['calls']
+    return writer.info("commandstats")["cmdstat_get"]["calls"]
 
 
-for value in (b'first', b'second'):
-    writer.set('cached', value)
-    while reader.get('cached') != value:
+for value in (b"first", b"second"):
+    writer.set("cached", value)
+    while reader.get("cached") != value:
         time.sleep(0.01)
 before = reads()
-assert all(reader.get('cached') == value for _ in range(100))
+assert all(reader.get("cached") == value for _ in range(100))
 assert reads() < before + 50
