@@ -48,7 +48,7 @@ export const cachingMutants: readonly Mutant[] = [
     name: 'token-outlives-clear',
     breaks: 'a clear voids no token',
     test: 'every invalidation of a missing key voids its load',
-    find: 'this.tokens.voidKeys((key) => prefixes.some((prefix) => key.startsWith(prefix)));',
+    find: 'for (const prefix of new Set(prefixes)) this.tokens.voidPrefix(prefix);',
     put: '',
   },
   {

@@ -268,7 +268,8 @@ export class Simulation implements World {
 
   /** Final checks: all replicas must converge and the whole client history must be valid. */
   async verify(records: readonly CallRecord[]): Promise<void> {
-    await this.poll(() => this.hasConverged(), CONVERGENCE_WITHIN_MS, 'convergence');
+    const hasConverged = (): boolean => this.hasConverged();
+    await this.#whileCloser(hasConverged, CONVERGENCE_WITHIN_MS, () => 'convergence');
     this.groups.checkReplicas(this.nodes);
     this.groups.checkStores(this.nodes);
     this.groups.checkDeleted();
