@@ -164,7 +164,8 @@ describe('the HTTP cache', () => {
   it('does not take a private route for the parameter of a named one', async () => {
     const url = `CASHE_URL=cashe://${cluster.endpoints}`;
     const hits = JSON.parse(await project.run('env', url, 'node', 'differential/named-routes.js'));
-    expect(Object.values(hits)).toEqual(Array(14).fill(['/users/7', '/shops/é/items/7']));
+    const shared = ['/users/7', '/shops/é/items/7', '/v1/users/1'];
+    expect(Object.values(hits)).toEqual(Array(14).fill(shared));
   });
 
   it('gives no hit that would skip a guard of NestJS or a cookie, or cross mounts', async () => {

@@ -18,7 +18,8 @@ import Koa from 'koa';
 const cashe = await connect(process.env.CASHE_URL, { timeoutMs: 100_000 });
 const paths = [
   ...['/users/:id', '/shops/:shop/items/:id', '/tags/:id', '/passed/:id', '/both/:id'],
-  ...['/orgs/me/users/:id', '/mixed/all/:id'],
+  ...['/orgs/me/users/:id', '/mixed/all/:id', '/v1/users/:id', '/set/:id', '/used/:id'],
+  ...['/replaced/:id', '/lost/:id', '/teams/7/users/:id'],
 ];
 const visitors = new AsyncLocalStorage();
 const own = () => `for ${visitors.getStore()}`;
@@ -32,9 +33,23 @@ const routes = {
   '/shops/:shop/items/:id': shared,
   '/tags/:name': own,
   '/orgs/:id/users/me': own,
+  '/v1/users/:id': shared,
 };
 const urls = ['/users/me', '/users/7', '/shops/mine/items/7', '/shops/é/items/7', '/tags/7'];
-urls.push('/orgs/me/users/me');
+urls.push('/orgs/me/users/me', '/v1/users/1');
+/** Their routes set the parameter `id` themselves, or call the not-found handler. */
+const disguisedUrls = {
+  express: ['/set/me', '/used/me', '/replaced/me'],
+  fastify: ['/set/me', '/teams/7/users/me', '/lost/me'],
+  hono: ['/set/me', '/lost/me'],
+  koa: ['/set/me'],
+  fetch: ['/set/me'],
+};
+/** As a route does to reuse the controller of `/users/:id`. */
+function setId({ params }, ...rest) {
+  params.id = 'me';
+  return rest.at(-1)?.();
+}
 /** The named route passes the first on. For the others, a private route runs too. */
 const chainedUrls = ['/passed/me', '/both/me', '/mixed/all/me'];
 
@@ -54,6 +69,12 @@ async function express(name, options, isInMount) {
   app.get('/passed/:id', passOn).use('/passed/:id', sendOwn);
   app.get('/both/me', passOn).get('/both/:id', sendOwn);
   app.get('/mixed/:id/me', passOn).get('/mixed/all/:id', sendOwn);
+  app.get('/set/me', setId, sendOwn);
+  app.use('/used/me', (request, response) => setId(request, () => sendOwn(request, response)));
+  app.use('/replaced/me', (request, response) => {
+    request.params = { id: 'me' };
+    sendOwn(request, response);
+  });
   return app;
 }
 
@@ -80,6 +101,8 @@ async function hono(name, options) {
   app.use('/users/:id', passOn);
   for (const [route, handle] of Object.entries(routes)) app.get(route, (c) => c.text(handle()));
   app.get('/passed/:id', passOn).notFound((c) => c.text(own(), 200));
+  app.get('/set/me', (c) => setId({ params: c.req.param() }, () => c.text(own())));
+  app.get('/lost/:id', (c) => c.notFound());
   app.on('GET', ['/both/me', '/mixed/:id/me'], async (c, next) => {
     await next();
     c.res = c.text(own());
@@ -121,6 +144,10 @@ const apps = {
     const app = Fastify();
     adapters.fastifyCache(app, cashe, options);
     for (const [route, handle] of Object.entries(routes)) app.get(route, async () => handle());
+    for (const route of ['/set/me', '/teams/:id/users/me'])
+      app.get(route, { preHandler: setId }, async () => own());
+    app.get('/lost/:id', (_request, reply) => void reply.callNotFound());
+    app.setNotFoundHandler((_request, reply) => void reply.code(200).send(own()));
     return (await app.ready()).routing;
   },
   koa(options) {
@@ -128,7 +155,7 @@ const apps = {
     for (const [route, handle] of Object.entries(routes))
       router.get(route, (context) => Object.assign(context, { body: handle() }));
     const sendOwn = (context) => Object.assign(context, { body: own() });
-    router.get('/passed/:id', passOn);
+    router.get('/passed/:id', passOn).get('/set/me', setId, sendOwn);
     for (const route of ['/both/me', '/mixed/:id/me'])
       router.get(route, (context, next) => next().then(() => sendOwn(context)));
     for (const route of ['/both/:id', '/mixed/all/:id'])
@@ -139,9 +166,10 @@ const apps = {
   /** As in Next.js, except that the other routes pass no parameters. */
   fetch(options) {
     const handle = (_request, { params }) =>
-      params.then(({ id }) => new Response(id ? shared() : own()));
+      params.then((given) => new Response(given.id ? shared() : setId({ params: given }, own)));
     const cached = adapters.fetchCache(cashe, handle, options);
     const known = { '/users/7': { id: '7' }, '/shops/%C3%A9/items/7': { shop: 'é', id: '7' } };
+    known['/v1/users/1'] = { id: '1' };
     return getRequestListener((request) =>
       cached(request, { params: Promise.resolve(known[new URL(request.url).pathname] ?? {}) }),
     );
@@ -158,7 +186,8 @@ for (const [name, start] of Object.entries(apps)) {
   const withHits = new Set();
   const hasNext = !/^(nest|fastify|fetch)/.test(name);
   const chained = name.startsWith('routesOf') ? ['/both/me'] : chainedUrls;
-  for (const url of hasNext ? [...chained, ...urls] : urls) {
+  const disguised = disguisedUrls[name.replace(/4$/, '')] ?? [];
+  for (const url of [...(hasNext ? chained : []), ...urls, ...disguised]) {
     for (const visitor of 'abc') {
       const target = `http://127.0.0.1:${server.address().port}${url}`;
       const response = await fetch(target, { headers: { 'x-real-ip': visitor } });

@@ -11,7 +11,10 @@ type Request = IncomingMessage & { app?: Untyped; next?: unknown; route?: Untype
 interface OpenLayer {
   /** Identifies the router or route that has called the layer. */
   readonly next: unknown;
-  readonly params: unknown;
+  /** The object in `request.params`, which handlers may change. */
+  readonly assigned: unknown;
+  /** A copy of the parameters that the router has parsed for the layer. */
+  readonly params: object;
   /** Only the layer of a route has one. */
   readonly route: { readonly path: unknown } | undefined;
 }
@@ -38,7 +41,7 @@ const wrapped = new WeakSet<object>();
 export function followLayers(request: Request, params: unknown, onError: () => void): void {
   listeners.set(request, onError);
   notice(request);
-  if (!openLayers.has(request)) enter(request, { next: request.next, params, route: undefined });
+  if (!openLayers.has(request)) enter(request, request.next, params, undefined);
   // So far, a route with a wildcard has served as middleware.
   const routes = enteredRoutes.get(request)?.filter(({ path }) => !String(path).includes('*'));
   enteredRoutes.set(request, routes ?? []);
@@ -51,7 +54,7 @@ export function followLayers(request: Request, params: unknown, onError: () => v
   precede(ownerOf(router, 'handle'), ['handle'], (_router, entering) => notice(entering));
   precede(prototype, ERROR_METHODS, (_layer, _error, failed) => listeners.get(failed)?.());
   precede(prototype, REQUEST_METHODS, ({ route }, entering, _response, next) =>
-    enter(entering, { next, params: assignedParamsOf(entering), route }),
+    enter(entering, next, assignedParamsOf(entering), route),
   );
 }
 
@@ -69,10 +72,18 @@ export function routesOf(request: Request): unknown[][] {
 
 /** The parameters of the current route and of the mounts around it, which `params` lacks. */
 function routeParametersOf(request: Request): unknown[] {
-  const known = (openLayers.get(request) ?? []).map(({ params }) => params);
+  const layers = openLayers.get(request) ?? [];
   const current = assignedParamsOf(request);
-  // Other parameters come from a router whose layers are not followed.
-  return current === undefined || known.includes(current) ? known : [current];
+  if (current === undefined || layers.some(({ assigned }) => assigned === current))
+    return layers.map(({ params }) => params);
+  // Other parameters come from a handler, or from a router whose layers are not followed.
+  return [declaredBy(Object.getOwnPropertyDescriptor(request, 'route')?.value, current)];
+}
+
+/** A route's path is a text, a regular expression with named groups, or a list of these. */
+function declaredBy(route: OpenLayer['route'], params: unknown): object {
+  const names = String(route?.path).match(/(?<=:"?|\?<)\w+/g) ?? [];
+  return Object.fromEntries(names.map((name) => [name, Object(params)[name]]));
 }
 
 /** Express never resets `route`, so no route has run while it is undefined. */
@@ -81,14 +92,17 @@ function notice(request: Request): void {
 }
 
 /** A router calls one layer at a time, so its earlier layer has ended, with all inside it. */
-function enter(request: object, layer: OpenLayer): void {
+function enter(request: object, next: unknown, assigned: unknown, route: OpenLayer['route']): void {
   const layers = openLayers.get(request) ?? [];
-  const ended = layers.findIndex(({ next }) => next === layer.next);
+  const ended = layers.findIndex((layer) => layer.next === next);
   if (ended >= 0) layers.length = ended;
-  layers.push(layer);
+  // Nothing is parsed for the handlers of a route.
+  const parsed = layers.at(-1)?.route ? undefined : assigned;
+  const params = route ? declaredBy(route, assigned) : { ...Object(parsed) };
+  layers.push({ next, assigned, params, route });
   openLayers.set(request, layers);
-  if (layer.route === undefined) return;
-  const entered = { path: layer.route.path, parameters: layers.map(({ params }) => params) };
+  if (route === undefined) return;
+  const entered = { path: route.path, parameters: layers.map((layer) => layer.params) };
   enteredRoutes.set(request, [...(enteredRoutes.get(request) ?? []), entered]);
 }
 

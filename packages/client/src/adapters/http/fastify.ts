@@ -7,6 +7,7 @@ import { markRequests, outsideHandler } from './contexts.js';
 import { hasSerializer } from './known-properties.js';
 import { type Flow, flowOf, isNestHandler, targetOf, watchHead } from './node-messages.js';
 import type { AppCacheOptions, HttpCache } from './options.js';
+import { declaredParams } from './paths.js';
 import type { Recording } from './recording.js';
 import { ResponseCache } from './response-cache.js';
 import type { HeaderValues } from './rules.js';
@@ -16,6 +17,7 @@ interface FastifyRequest {
   readonly raw: IncomingMessage;
   readonly originalUrl: string;
   readonly params?: unknown;
+  readonly is404?: boolean;
   readonly routeOptions?: { readonly url?: string | undefined };
 }
 
@@ -98,7 +100,9 @@ export function attachToFastify<Req extends object>(
   function serve(request: Req & FastifyRequest, reply: FastifyReply, flow: Flow): void {
     const paths = [request.originalUrl, request.raw.url!] as const;
     if (!cache.paths.covers(...paths)) return void flow.next();
-    const isNamed = cache.paths.namesRoute(...paths, [request.params, request.routeOptions?.url]);
+    const route = request.routeOptions?.url ?? '';
+    const params = declaredParams(request.params, route, paths[1]);
+    const isNamed = cache.paths.namesRoute(...paths, [params, route]);
     const serializer = hasSerializer(reply) ? 'serializer' : undefined;
     const served = cache.serve<void>(request, {
       target: targetOf(request.raw, ...paths),
@@ -121,6 +125,9 @@ export function attachToFastify<Req extends object>(
         reply.send = (payload) => {
           const obstacle = flow.obstacle();
           if (obstacle !== undefined) recording.reject(obstacle);
+          // `callNotFound` passes the request on to a handler that has no parameters.
+          const isPassedOn = recording.inputs.during(false, () => request.is404);
+          if (isPassedOn && !cache.paths.namesRoute(...paths, [])) recording.reject('route');
           handlerHeaders.set(reply, reply.getHeaders());
           const isSerialized = typeof payload === 'string' || ArrayBuffer.isView(payload);
           if (!isSerialized && payload !== undefined) return send.call(reply, payload);

@@ -131,7 +131,14 @@ function followRoutes(context: HonoContext): () => unknown[][] {
   const own: number = request.routeIndex;
   const matches = matchesOf(request);
   for (const match of matches.slice(own + 1)) followHandler(match as Handler[], 0);
+  // `notFound` passes the request on, as `next` does after the last route.
+  let isPassedOn = false;
+  intercept(context, 'notFound', (notFound) => (): unknown => {
+    isPassedOn = true;
+    return Reflect.apply(notFound as () => unknown, context, []);
+  });
   return () => {
+    if (isPassedOn) return [];
     const current: number = request.routeIndex;
     const last = matches.findLastIndex(([handler]) => handler === responderOf(context));
     const routes = matches.slice(0, last + 1).flatMap(([, { method, path }], at) => {

@@ -75,6 +75,21 @@ export class Paths {
   }
 }
 
+/**
+ * Returns those of `params` that have the value of the segment where the route's whole `path`
+ * declares them. The application may have set the others.
+ */
+export function declaredParams(params: unknown, path: string, routed: string): object {
+  const segments = withoutQuery(routed).split('/');
+  const declared = path.split('/').flatMap((segment, at) => {
+    const name = /^:(\w+)/.exec(segment)?.[1];
+    if (name === undefined) return [];
+    const value: unknown = Object(params)[name];
+    return isSpelled(value, decoded(segments[at] ?? '')) ? [[name, value]] : [];
+  });
+  return Object.fromEntries(declared);
+}
+
 function sourceOf(pattern: string): string {
   return encoded(pattern)
     .replace(/[.$^|]/g, '\\$&')
