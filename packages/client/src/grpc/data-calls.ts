@@ -130,7 +130,13 @@ function commandCallOf(rpc: Rpc, command: CommandCall, parts: ClientParts): Loca
     const { database } = input;
     const settings = { database, signal, timeoutMs, waitMsMax, endsOnTime: true, name: rpc.name };
     return replyTo(parts.commands(), unitFrom(input), settings).then(
-      (reply) => rpc.decode(response(reply, PAGE_BYTES_DEFAULT)),
+      (reply) => {
+        try {
+          return rpc.decode(response(reply, PAGE_BYTES_DEFAULT));
+        } catch (error) {
+          throw grpcErrorFor(rpc.keyIn(request), error);
+        }
+      },
       (error) => {
         throw grpcErrorFor(rpc.keyIn(request), error);
       },

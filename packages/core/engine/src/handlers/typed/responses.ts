@@ -58,7 +58,9 @@ function integerOf(type: ResponseField['type'], reply: number | bigint): number 
   if (type === 'found') return 1;
   if (type === 'fieldFound') return Number(reply !== NO_FIELD);
   if (type === 'bool') return Number(reply > 0);
-  return type === 'uint64' && reply < 0 ? 0 : reply;
+  // A Redis client can set a counter to any int64, and one such entry must not fail its whole page.
+  if (type === 'uint64') return Math.min(Math.max(0, Number(reply)), Number.MAX_SAFE_INTEGER);
+  return reply;
 }
 
 /** Also encodes 0, which a repeated or optional field must not omit. */

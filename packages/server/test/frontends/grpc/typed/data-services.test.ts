@@ -90,6 +90,15 @@ describe('on three nodes with two shards', () => {
     expect(groups).toMatchObject([{ name: 'g\ufffd' }]);
   });
 
+  it('caps a count at 2^53 - 1, so that every client can read its page', async () => {
+    await one.execute(['XADD', 'retried', '1-0', 'f', 'v']);
+    await one.execute(['XGROUP', 'CREATE', 'retried', 'g', 0]);
+    const count = ['RETRYCOUNT', '9007199254740993'];
+    await one.execute(['XCLAIM', 'retried', 'g', 'c', 0, '1-0', 'FORCE', ...count]);
+    const { entries } = await one.call('Streams/ListPending', { key: 'retried', group: 'g' });
+    expect(entries.map(({ deliveries }) => `${deliveries}`)).toEqual(['9007199254740991']);
+  });
+
   it("gives a command's error code as the reason", async () => {
     await one.execute(['SET', 'text', 1]);
     const fail = (code) => ({ script: `return redis.error_reply('${code} sorry')` });
