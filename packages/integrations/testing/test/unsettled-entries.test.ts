@@ -49,6 +49,19 @@ it('applies timeoutMs to an entry that its loop has moved on from', async () => 
   expect(errors).toEqual([['DEADLINE_EXCEEDED', '1-0']]);
 });
 
+it('hands back an entry that its loop has forgotten for an hour', async () => {
+  await add('swallowed', 'done');
+  const entries = commands.consume('jobs', member('c', { claimAfterMs: 600_000 }));
+  const [swallowed, done] = [await take(entries), await take(entries)];
+  await done.ack();
+  const again = take(entries);
+  await cluster.advance(59 * 60_000);
+  expect([swallowed.signal.aborted, errors]).toEqual([false, []]);
+  await cluster.advance(3 * 60_000);
+  expect(await again).toMatchObject({ id: '1-0', deliveries: 2 });
+  expect(errors).toEqual([['DEADLINE_EXCEEDED', '1-0']]);
+});
+
 it('takes no more than 10,000 unsettled entries, until one is settled', async () => {
   await add(...Array(10_002).keys());
   const entries = commands.consume('jobs', member('c', { count: 1000 }));
