@@ -101,6 +101,26 @@ it.each(majors)('keeps the order of calls under Keyv %s', async (_, installedAs)
   await expectCallOrder(inMemory.connect(), createKeyv).finally(() => inMemory.close());
 });
 
+it.each(majors)('rejects a TTL that is no number under Keyv %s', async (_, installedAs) => {
+  const { createKeyv } = await withKeyv(installedAs);
+  const inMemory = new (await import('@cashe/testing')).TestCluster();
+  const open = (throwOnErrors) => createKeyv(inMemory.connect(), { ttl: 600_000, throwOnErrors });
+  const [store, quiet] = [open(true), open(false)];
+  try {
+    await store.set('k', 'old', null);
+    for (const ttl of [Number.NaN, '1h']) {
+      const entries = [{ key: 'k', value: 'new', ttl }];
+      await expect(store.set('k', 'new', ttl)).rejects.toThrow('a TTL must be a number');
+      await expect(store.setMany(entries)).rejects.toThrow('a TTL must be a number');
+      const results = [await quiet.set('k', 'new', ttl), await quiet.setMany(entries)];
+      expect(results).toEqual([false, [false]]);
+    }
+    expect(await store.get('k')).toBe('old');
+  } finally {
+    await inMemory.close();
+  }
+});
+
 it.each(majors)('behaves like a Map through failovers under Keyv %s', async (_, installedAs) => {
   const { createKeyv } = await withKeyv(installedAs);
   const connection = { endpoints: cluster.endpoints, timeoutMs: 100_000 };

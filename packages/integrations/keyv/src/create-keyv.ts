@@ -1,6 +1,7 @@
 import { checkedOptions } from '@cashe/engine/api';
 import { Keyv, type KeyvOptions } from 'keyv';
 import { CallOrder } from './call-order.js';
+import { invalidTtl } from './entries.js';
 import { invalid, type KeyvCasheOptions, ofCreateKeyv } from './options.js';
 import { type Connection, KeyvCashe } from './store.js';
 import { adapterKey, type KeyvFormat, type Wrap, wrapOf } from './wrap.js';
@@ -24,6 +25,7 @@ class StoreOfInstance extends KeyvCashe {
 
   attach(keyv: Keyv): Wrap {
     if (keyv.ttl === Number.POSITIVE_INFINITY) this.defaultTtlMs = null;
+    this.hidesFailedReads = () => Reflect.get(keyv, 'throwOnErrors') === false;
     keepOrder(keyv, this.#order);
     return wrapOf(keyv, async (key) => {
       await this.#order.after(key);
@@ -83,8 +85,10 @@ export function createKeyv<Value = unknown>(
     namespace: keyvOptions.namespace ?? 'keyv',
     store,
   });
+  const isKeyv6 = !('throwOnErrors' in (keyv as object));
   if (!throwOnErrors) keyv.on('error', () => {});
-  else if (!('throwOnErrors' in (keyv as object))) rejectDespiteListeners(keyv);
+  else if (isKeyv6) rejectDespiteListeners(keyv);
+  if (isKeyv6) checkTtls(keyv);
   explainWrapping(keyv);
   return Object.assign(keyv, { wrap: store.attach(keyv) });
 }
@@ -100,6 +104,19 @@ function rejectDespiteListeners(keyv: Keyv): void {
     if (event === 'error') throw args[0];
     return result;
   };
+}
+
+/** Keyv 6 takes NaN and other types for "no TTL", and passes the store no trace of them. */
+function checkTtls(keyv: Keyv): void {
+  const { set, setMany } = keyv;
+  const fails = (ttls: readonly unknown[]): boolean => {
+    const bad = ttls.find((ttl) => typeof (ttl ?? 0) !== 'number' || Number.isNaN(ttl));
+    if (bad !== undefined) keyv.emit('error', invalidTtl(bad));
+    return bad !== undefined;
+  };
+  keyv.set = async (key, value, ttl) => !fails([ttl]) && set.call(keyv, key, value, ttl);
+  keyv.setMany = async (entries) =>
+    fails(entries.map(({ ttl }) => ttl)) ? entries.map(() => false) : setMany.call(keyv, entries);
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Keyv's entries and TTLs, as the cluster needs them. */
+import { inspect } from 'node:util';
 import { invalid } from './options.js';
 
 /** Ends an entry of Keyv's default serializer, `{"value":…,"expires":…}`. */
@@ -17,8 +18,12 @@ export function unexpired(entry: string | undefined): string | undefined {
 /** Keyv allows fractions, and uses 0 and Infinity for "no TTL". */
 export function toTtlMs(ttl: number | undefined): number | undefined {
   const ttlMs = Math.ceil(ttl ?? 0);
-  if (Number.isNaN(ttlMs)) throw invalid(`a TTL must be a number of milliseconds, not ${ttl}`);
+  if (Number.isNaN(ttlMs)) throw invalidTtl(ttl);
   return ttlMs > 0 && Number.isSafeInteger(Date.now() + ttlMs) ? ttlMs : undefined;
+}
+
+export function invalidTtl(ttl: unknown): Error {
+  return invalid(`a TTL must be a number of milliseconds, not ${inspect(ttl)}`);
 }
 
 export function serialized(entry: unknown): string {

@@ -31,6 +31,8 @@ export class KeyvCashe extends EventEmitter {
   readonly #keyPrefix: string;
   /** That of an entry without a TTL. If undefined, the cluster's default applies. */
   protected defaultTtlMs: null | undefined = undefined;
+  /** Keyv 5 applies its `throwOnErrors: false` to no read but `get`, so the store has to. */
+  protected hidesFailedReads = (): boolean => false;
   #namespace: string | undefined;
   /** The number of `error` listeners once the first Keyv instance has added its own. */
   #listenersOfFirst: number | undefined;
@@ -94,25 +96,27 @@ export class KeyvCashe extends EventEmitter {
       const stored = this.storedKey(key);
       return unexpired(await (await this.connect()).get(stored, readText)) as Value | undefined;
     } catch (error) {
-      // Keyv 5 emits `error` for failed writes but not for failed reads, so emit it here.
-      if (!this.#isKeyv6) this.emit('error', error);
-      throw error;
+      return this.#failedRead(error, undefined);
     }
   }
 
   async getMany<Value = string>(keys: readonly string[]): Promise<(Value | undefined)[]> {
-    const stored = keys.map((key) => this.storedKey(key));
-    const entries = await (await this.connect()).getMany(stored, readText);
-    return entries.map(unexpired) as (Value | undefined)[];
+    try {
+      const stored = keys.map((key) => this.storedKey(key));
+      const entries = await (await this.connect()).getMany(stored, readText);
+      return entries.map(unexpired) as (Value | undefined)[];
+    } catch (error) {
+      return this.#failedRead(error, Array(keys.length).fill(undefined));
+    }
   }
 
   async has(key: string): Promise<boolean> {
-    const stored = this.storedKey(key);
-    return (await this.connect()).has(stored, failClosed);
+    return this.#has(key).catch((error) => this.#failedRead(error, false));
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
-    return Promise.all(keys.map((key) => this.has(key)));
+    const found = Promise.all(keys.map((key) => this.#has(key)));
+    return found.catch((error) => this.#failedRead(error, Array(keys.length).fill(false)));
   }
 
   /** `ttl` is in milliseconds. */
@@ -162,6 +166,19 @@ export class KeyvCashe extends EventEmitter {
     this.#isDisconnected = true;
     const client = await this.#client?.catch(() => undefined);
     await client?.close();
+  }
+
+  async #has(key: string): Promise<boolean> {
+    const stored = this.storedKey(key);
+    return (await this.connect()).has(stored, failClosed);
+  }
+
+  #failedRead<T>(error: unknown, miss: T): T {
+    if (this.#isKeyv6) throw error;
+    // Keyv 5 emits `error` for failed writes but not for failed reads, so emit it here.
+    this.emit('error', error);
+    if (this.hidesFailedReads()) return miss;
+    throw error;
   }
 
   /** Each call passes each of its keys here once, just before it asks for the client. */

@@ -117,6 +117,24 @@ it('handles more keys than fit in one batch', async () => {
   expect(await keyv.deleteMany(keys)).toBe(false);
 });
 
+it.each([
+  ['getRaw', 'k', undefined],
+  ['getMany', ['k', 'l'], [undefined, undefined]],
+  ['getManyRaw', ['k'], [undefined]],
+  ['has', 'k', false],
+  ['hasMany', ['k', 'l'], [false, false]],
+])('a failed %s emits one error, and follows throwOnErrors', async (method, keys, value) => {
+  cluster.stop();
+  for (const throwOnErrors of [true, false]) {
+    const errors = [];
+    const keyv = createKeyv(client, { ...forever, throwOnErrors });
+    keyv.on('error', ({ code }) => errors.push({ code }));
+    const outcome = await timedOut(keyv[method](keys));
+    expect(errors).toEqual([{ code: expect.stringMatching(/UNAVAIL|DEADLINE/) }]);
+    expect(outcome).toStrictEqual(throwOnErrors ? errors[0] : { value });
+  }
+});
+
 it('rejects during an outage, even on a fail-open client, and recovers', async () => {
   const keyv = createKeyv(client, forever);
   await keyv.set('k', 'v');
