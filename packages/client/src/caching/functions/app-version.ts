@@ -12,13 +12,24 @@ export const APP_VERSION: unique symbol = Symbol.for('cashe.appVersion');
 const PLACEHOLDERS: readonly RegExp[] = [
   // A variable, a command or a template that nothing has expanded, but no percent-encoding.
   /[$`]|\{\{|#\{|%\w+%(?![\dA-Fa-f]{2})|^<.*>$|^\{\w+\}$|^__\w+__$|\bgit (rev-parse|describe)\b/,
+  /(?<!\w)@[a-z][\w.]*@(?!\w)/i,
   // The name of a variable in place of its value.
   /^([a-z]+_)*(commit|sha|version|revision)(_[a-z]+)*$/i,
   // A missing value that was turned into text. Next to a commit, the word may be a branch's name.
   /\[object \w+]|^(?!.*[\da-f]{7}).*\bv?(undefined|null)$|^\D*\bv?undefined\b\D*$/i,
+  /^(?!.*[\da-f]{7}).*\bv?NaN$/,
   // A default that stands for a missing value.
   /^(|unknown|unset|none|head|todo|changeme|placeholder|v?0\.0\.0-development)$|(^|[:@])latest$/i,
 ];
+
+/** These stay the same in every release too, but a developer may use one on purpose. */
+const STAGES =
+  /^(dev|develop|development|local|main|master|trunk|staging|prod|production|v?0\.0\.0(-dev)?)$/i;
+
+/** An application's version comes from a build, where a text with spaces is an error message. */
+function isPlaceholderOfBuild(version: string): boolean {
+  return /\s/.test(version) || (process.env['NODE_ENV'] === 'production' && STAGES.test(version));
+}
 
 const ADVICE =
   "set CASHE_APP_VERSION to the build's commit, or pass it to connect as appVersion. In a " +
@@ -43,7 +54,10 @@ export function versionOf(
     );
   }
   const bare = version.replace(/^["'\s]+|["'\s]+$/g, '');
-  if (PLACEHOLDERS.some((pattern) => pattern.test(bare))) {
+  if (
+    PLACEHOLDERS.some((pattern) => pattern.test(bare)) ||
+    (!isOwn && isPlaceholderOfBuild(bare))
+  ) {
     throw invalid(
       `${subject} has the version ${quoted(version)}, which is a placeholder, so new code would ` +
         `get the results of old code: ${isOwn ? 'give it a version that you change' : ADVICE}`,

@@ -45,6 +45,7 @@ it.each([
   ...['undefined', 'shop@undefined', 'null', '[object Promise]', 'vundefined', '1.2.3-undefined'],
   ...['latest\n', ' latest ', '"latest"', "'latest'", 'app:latest', 'placeholder', 'unset'],
   ...['0.0.0-development', 'shop-undefined-prod', '%DATE%', 'v1-%BUILD%-eu'],
+  ...['@GIT_SHA@', 'v1-@project.version@', 'NaN', '1.2.NaN'],
 ])('rejects the placeholder %j', async (version) => {
   await open(undefined, version);
   const rejection = /^INVALID_ARGUMENT.*"user" has the version.*placeholder/;
@@ -55,6 +56,28 @@ it.each([
 // biome-ignore-end lint/suspicious/noTemplateCurlyInString: see above.
 
 it.each([
+  ['fatal: not a git repository', 'development', true],
+  ...['dev', 'main', 'master', 'local', 'development', '0.0.0'].flatMap((version) => [
+    [version, 'production', true],
+    [version, 'development', false],
+    [version, undefined, false],
+  ]),
+  ['main-3f9c2ab', 'production', false],
+])('for the version %j with NODE_ENV=%s, rejection is %s', async (version, mode, isRejected) => {
+  await open(version, undefined);
+  const env = jest.replaceProperty(process, 'env', { NODE_ENV: mode });
+  try {
+    const define = () => cashe.cached('user', () => 1);
+    if (isRejected) expect(define).toThrow(/^INVALID_ARGUMENT.*placeholder/);
+    else expect(define).not.toThrow();
+    expect(versionOf(cashe, version, 'a cache')).toBe(`own ${version}`);
+  } finally {
+    env.restore();
+  }
+});
+
+it.each([
+  ...['@shop/web@1.2.3', 'shop@eu@3f9c2ab', '3f9c2ab-fix-NaN'],
   ...['3f9c2ab', '1', 'v1.2.3-4-g3f9c2ab-dirty', 'shop@1.2.3+build.5', 'sha-3f9c2ab', 'version_7'],
   ...['sha256:3f9c', '2027-01-09T18:00:00Z', 'latest-3f9c2ab', 'fix/nullable-3f9c2ab', 'test'],
   ...['fix/null-check-abc1234', 'fix-undefined-user-abc1234', 'abc1234-fix-null', 'null-check-12'],
