@@ -78,9 +78,16 @@ async function loadPolicy(file: string, io: Io): Promise<PolicyFile> {
 }
 
 /** A file without a revision overwrites the current policy, whatever its revision. */
-async function replace(api: ClusterApi, { policy, revision }: PolicyFile): Promise<number> {
-  const expected = revision ?? (await api.getAccess()).revision;
-  return api.setAccess(policy, expected);
+async function replace(api: ClusterApi, file: PolicyFile): Promise<number> {
+  const current = await api.getAccess();
+  const lost = file.omitted.filter((list) => current.policy[list].length > 0);
+  if (lost.length > 0) {
+    const message =
+      `the policy lacks ${lost.join(', ')}, so it would remove all of them. Add them, or ` +
+      `remove them on purpose with ${lost.map((list) => `${list}: []`).join(', ')}`;
+    throw new CommandError(exitCodes.usage, message);
+  }
+  return api.setAccess(file.policy, file.revision ?? current.revision);
 }
 
 /** Maximum number of attempts for an edit that conflicts with concurrent policy changes. */

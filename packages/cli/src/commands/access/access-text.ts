@@ -1,5 +1,13 @@
 /** Reads and writes policy files: the `access` section of a node configuration, plus a revision. */
-import { type AccessPolicy, lineAt, parseJson, TextInputError, yamlError } from '@cashe/codec';
+import {
+  type AccessPolicy,
+  lineAt,
+  POLICY_LISTS,
+  type PolicyList,
+  parseJson,
+  TextInputError,
+  yamlError,
+} from '@cashe/codec';
 import { parseYaml, printableYaml } from '@cashe/server/config';
 import { type Document, isNode } from 'yaml';
 import { z } from 'zod';
@@ -8,6 +16,8 @@ import { z } from 'zod';
 export interface PolicyFile {
   readonly revision: number | undefined;
   readonly policy: AccessPolicy;
+  /** The lists that the file lacks. They are empty in `policy`. */
+  readonly omitted: readonly PolicyList[];
 }
 
 const head = `# Access policy; see docs/operating/security.md. "cashe access set" accepts this file
@@ -67,7 +77,7 @@ function parsePolicy(text: string): PolicyFile {
     throw new TextInputError(`is not a valid policy: ${place}${message}`, line);
   }
   const { revision, ...policy } = result.data;
-  return { revision, policy };
+  return { revision, policy, omitted: POLICY_LISTS.filter((list) => !document.has(list)) };
 }
 
 function plainValue(document: Document): unknown {

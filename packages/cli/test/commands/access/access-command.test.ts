@@ -68,6 +68,22 @@ describe('cashe access', () => {
     });
   });
 
+  it('rejects a file that lacks a list in which the policy has entries', async () => {
+    const before = await place.policy(node);
+    const { out } = await cashe(['get']);
+    const cutAt = (list: string): string => out.slice(0, out.indexOf(`\n${list}:`));
+    for (const [text, lists] of [
+      ['{}', 'roles, bindings, tokens'],
+      [cutAt('roles'), 'roles, bindings, tokens'],
+      [cutAt('bindings'), 'bindings, tokens'],
+      [cutAt('tokens'), 'tokens'],
+    ]) {
+      const { code, errorLines } = await cashe(['set', '-'], node, text);
+      expect([code, errorLines]).toEqual([2, expect.stringContaining(`lacks ${lists}, so`)]);
+    }
+    expect(await place.policy(node)).toEqual(before);
+  });
+
   it('rejects a file with an outdated revision', async () => {
     const { out } = await cashe(['get', '--json']);
     await cashe(['bind', 'client/x', 'app']);
@@ -172,13 +188,14 @@ describe('cashe access', () => {
     // caller's admin permission.
     const file = join(directory, 'first.json');
     const first = {
-      ...openPolicy,
       roles: [{ name: 'ops', grants: grants('', 'admin') }],
       bindings: [{ principal: 'anonymous', role: 'ops' }],
     };
     await writeFile(file, JSON.stringify(first));
     expect(await run(['set', file])).toBe(0);
     expect(await run(['role', 'set', 'more', '--read-all'])).toBe(0);
+    await writeFile(file, JSON.stringify(openPolicy));
+    expect(await run(['set', file])).toBe(0);
   });
 });
 
