@@ -50,6 +50,8 @@ export function parseConnectionUrl(text: string, source: string): ConnectionUrl 
   });
   // The token is the password, or the whole user info if there is no password.
   const encoded = userInfo?.slice(userInfo.indexOf(':') + 1);
+  // An unset variable must not leave the client with the identity of its certificate.
+  if (encoded === '') throw malformed('has an empty token before its @');
   try {
     const token = encoded ? decodeURIComponent(encoded) : undefined;
     return { endpoints, isTls: scheme.toLowerCase() === 'cashes', token };

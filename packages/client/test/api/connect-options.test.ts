@@ -35,6 +35,9 @@ describe('a connection URL', () => {
     ['cashe://a:70000', /invalid host or port/],
     ['cashe://a/0', /has a path or parameters/],
     ['cashe://a?token=secret', /has a path or parameters/],
+    ['cashes://@a', /has an empty token/],
+    ['cashes://:@a', /has an empty token/],
+    ['cashes://secret:@a', /has an empty token/],
     ['cashe://secret%@a', /invalid percent-encoding/],
   ])('%j is rejected without being shown', (url, message) => {
     const parse = () => connectOptionsOf(url, undefined, undefined);
