@@ -50,6 +50,7 @@ function leakGrpc(address: string): Promise<boolean> {
   });
 }
 
+const HTTP2_PREFACE = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0';
 const HTTP_REQUEST = 'GET /healthz HTTP/1.1\r\nHost: localhost\r\n\r\n';
 
 it.each([0, 2])('with %i I/O threads, snapshots, failovers and admins work', async (threads) => {
@@ -106,6 +107,11 @@ it.each([0, 2])('with %i I/O threads, snapshots, failovers and admins work', asy
   leader.start();
   await cluster.waitUntilServing();
   await cluster.waitUntilEqual(60_000);
+  // Connections that never call fill the admins' reserve, and keep coming.
+  const leakIdle = () => leakTcp(cluster.node(followers[0]).clientAddress, HTTP2_PREFACE);
+  for (let count = 0; count < 32; count++) expect(await leakIdle()).toBe(true);
+  const leaking = setInterval(leakIdle, 100);
+  cleanups.push(() => clearInterval(leaking));
   const command = new ServerProcess([
     'status',
     `--endpoint=${cluster.node(followers[0]).clientAddress}`,

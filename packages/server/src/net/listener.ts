@@ -129,10 +129,11 @@ function bindOne(
     const socket = createServer({ noDelay: true, pauseOnConnect: isThreaded }, (connection) => {
       // The client is not authenticated yet, so the quota is per remote address.
       const origin = originOfSocket(connection);
-      let release = takeBoth(places, files, origin);
+      const close = (): void => void (isThreaded ? accept.drop(origin) : connection.destroy());
+      let release = takeBoth(places, files, origin, close);
       if (release === undefined && silent?.closeOldest()) {
         onRefused();
-        release = takeBoth(places, files, origin);
+        release = takeBoth(places, files, origin, close);
       }
       if (release !== undefined) {
         if (isThreaded) accept.adopt(connection, release);
@@ -167,10 +168,11 @@ function takeBoth(
   places: FileShare,
   files: FileShare | undefined,
   origin: Origin,
+  close: () => void,
 ): (() => void) | undefined {
-  const givePlace = places.take(origin);
+  const givePlace = places.take(origin, close);
   if (givePlace === undefined || files === undefined) return givePlace;
-  const giveFile = files.take(origin);
+  const giveFile = files.take(origin, close);
   if (giveFile === undefined) return void givePlace();
   return () => {
     givePlace();

@@ -74,7 +74,7 @@ interface TrafficOptions {
   /** Each connection may have one stream of this method outside the limits on streams. */
   readonly freePath?: string;
   /** If this returns false, the call is not served, and its connection is closed. */
-  readonly mayCall?: (origin: Origin, path: string) => boolean;
+  readonly mayCall?: (origin: Origin, path: string, stream: RpcStream) => boolean;
   readonly onRefused: (reason: TrafficRejection) => void;
   /** Called when a connection is closed because too many of its streams were reset. */
   readonly onClosing?: (origin: Origin, lastReason: TrafficRejection) => void;
@@ -199,7 +199,7 @@ export class TrafficGuard {
     const { session } = stream;
     if (session === undefined) return false;
     const connection = this.#connectionOf(session);
-    if (this.#options.mayCall?.(connection.origin, path) === false) {
+    if (this.#options.mayCall?.(connection.origin, path, stream) === false) {
       stream.on('error', () => undefined); // The stream has no other error listener.
       session.destroy();
       return false;

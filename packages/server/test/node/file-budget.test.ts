@@ -33,7 +33,11 @@ it('rejects a limit that no node can keep', () => {
 it('uses the reserve only while the share is used up', () => {
   const files = new ShareWithReserve(fileShare(1), fileShare(1));
   const origins = [1, 2, 3].map((port) => ({ principal: 'anonymous', address: `[::1]:${port}` }));
-  const [first, second, third] = origins.map((origin) => files.take(origin));
+  const [first, second, third] = origins.map((origin) => {
+    const give = files.take(origin, () => undefined);
+    files.beginCall(origin);
+    return give;
+  });
   expect([third, ...origins.map((origin) => files.isInReserve(origin))]).toEqual([
     undefined,
     false,
@@ -46,4 +50,35 @@ it('uses the reserve only while the share is used up', () => {
     expect.any(Function),
     false,
   ]);
+});
+
+it.each([false, true])('keeps the reserve usable in a leak; leaked ones call: %s', (calls) => {
+  const files = new ShareWithReserve(fileShare(0), fileShare(16));
+  const open = new Set<string>();
+  let port = 0;
+  const connect = () => {
+    const origin = { principal: 'anonymous', address: `[::1]:${++port}` };
+    const give = files.take(origin, () => {
+      open.delete(origin.address);
+      give();
+    });
+    expect(give).toBeDefined();
+    open.add(origin.address);
+    expect(open.size).toBeLessThanOrEqual(16);
+    return origin;
+  };
+  const leak = (count: number): void => {
+    for (let left = count; left > 0; left--) {
+      const origin = connect();
+      if (calls) files.beginCall(origin)();
+    }
+  };
+  leak(100);
+  const admin = connect();
+  leak(5);
+  const endCall = files.beginCall(admin);
+  leak(100);
+  endCall();
+  leak(calls ? 5 : 100);
+  expect(open).toContain(admin.address);
 });

@@ -216,10 +216,11 @@ export class GrpcServer {
     const files = this.#files;
     const onRefused = quietly(() => this.#onRefused({ connectionsMax: files?.connectionsMax }));
     const guard = new TrafficGuard({
-      mayCall: (origin, path) => {
-        if (files?.isInReserve(origin) !== true || adminPaths.has(path)) return true;
-        onRefused();
-        return false;
+      mayCall: (origin, path, stream) => {
+        if (files?.isInReserve(origin) !== true) return true;
+        if (adminPaths.has(path)) stream.once('close', files.beginCall(origin));
+        else onRefused();
+        return adminPaths.has(path);
       },
       limits: this.#limits.traffic,
       originOf: this.#originOf,

@@ -17,6 +17,7 @@ export const PoolRecord = {
   HANDSHAKE_DECIDED: 105,
   CREDENTIALS: 106,
   CLOSE: 107,
+  DROP: 108,
 } as const;
 
 export interface Credentials extends PortCredentials {

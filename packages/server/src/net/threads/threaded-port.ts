@@ -70,6 +70,21 @@ export class ThreadedPort {
     }
   }
 
+  /** Closes the connection from this remote address. */
+  drop({ address }: Origin): void {
+    for (const { channel, connections } of this.#attachments) {
+      for (const [id, { origin }] of connections) {
+        if (origin.address === address) channel.send(PoolRecord.DROP, id);
+      }
+    }
+    const at = this.#waiting.findIndex(([socket]) => originOfSocket(socket).address === address);
+    if (at === -1) return;
+    for (const [socket, onClosed] of this.#waiting.splice(at, 1)) {
+      socket.destroy();
+      onClosed();
+    }
+  }
+
   /** Resolves once the thread serves the port, and rejects if it exits before. */
   async attach(thread: IoThread): Promise<void> {
     if (this.#isClosed) return;

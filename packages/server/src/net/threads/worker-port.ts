@@ -11,6 +11,9 @@ export class WorkerPort {
   readonly #side: ThreadSide;
   readonly #ids = new Map<Socket, number>();
   readonly #undecided = new Map<number, (rejection: string | undefined) => void>();
+  /** A DROP can overtake its socket, which comes through another message port. */
+  readonly #droppedEarly = new Set<number>();
+  #lastId = 0;
   #setCredentials: ((credentials: Credentials) => void) | undefined;
   #isClosed = false;
 
@@ -42,6 +45,8 @@ export class WorkerPort {
           this.#undecided.delete(id);
         } else if (kind === PoolRecord.CREDENTIALS) {
           this.#setCredentials?.(data as Credentials);
+        } else if (kind === PoolRecord.DROP) {
+          this.#drop(id);
         } else {
           this.#close(onClosed);
         }
@@ -51,7 +56,8 @@ export class WorkerPort {
   }
 
   accept(socket: Socket | undefined, id: number): void {
-    if (socket === undefined || this.#isClosed) {
+    this.#lastId = id;
+    if (this.#droppedEarly.delete(id) || socket === undefined || this.#isClosed) {
       socket?.destroy();
       this.#channel.send(PoolRecord.SOCKET_CLOSED, id);
       return;
@@ -63,6 +69,11 @@ export class WorkerPort {
       this.#channel.send(PoolRecord.SOCKET_CLOSED, id);
     });
     this.#side.accept(socket, id);
+  }
+
+  #drop(id: number): void {
+    if (id > this.#lastId) this.#droppedEarly.add(id);
+    for (const [socket, own] of this.#ids) if (own === id) socket.destroy();
   }
 
   #close(done: () => void): void {
