@@ -91,9 +91,10 @@ export class Leaderless {
     const reach = missing.length > 0 ? `cannot reach ${namesOf(missing)}` : 'reaches them all';
     const discounted =
       rolledBack.length > 0 ? `; rolled back and not counted: ${namesOf(rolledBack)}` : '';
+    // The link to a hung peer stays open until its pings time out.
     const remedy = lacksMajority
       ? this.#remedy()
-      : 'that leaves a majority, which should elect one soon';
+      : 'a majority is still connected, but may be hung; if not, it elects one soon';
     const cause = `${who}, and ${nodeId} ${reach}${discounted}`;
     const message = `${NO_LEADER} for shard ${group}: ${cause}; ${remedy}`;
     return { lacksMajority, hasLeader: places.some(({ leader }) => leader), message };

@@ -96,7 +96,7 @@ describe('the error messages', () => {
   it('do not suggest recovery while a majority of voters is reachable', () => {
     expect(world(['voter', 'voter', 'voter', 'learner'], ['n2', 'n3']).reported()).toBe(
       'no leader is known for shard 1: its voters are n0, n1, n2, and n0 cannot reach n2; ' +
-        'that leaves a majority, which should elect one soon',
+        'a majority is still connected, but may be hung; if not, it elects one soon',
     );
   });
 
