@@ -133,6 +133,10 @@ it('names the clients of long commands on any node, but not to other principals'
     expect(text).toMatch(new RegExp(` EVAL\\w* +127.0.0.1:\\d+ +token/admin +${name}$`, 'm'));
   }
   expect((await overview('reader')).samples.long_commands).toEqual([]);
+  const pausedBy = async (token?: string): Promise<string[]> =>
+    (await overview(token)).samples.pauses.map(({ command }) => command ?? '');
+  for (; !(await pausedBy()).includes('EVAL'); loops *= 2) await senders.shop(loops);
+  expect([...new Set(await pausedBy('reader'))]).toEqual(['']);
 });
 
 it('shows the idle connections and streams that still have an old secret', async () => {

@@ -1666,7 +1666,7 @@ export interface NodePause {
   durationUs: number;
   /** "command" for a long command; "apply" or "transfer" for a very large change or message. */
   reason: string;
-  /** The name of the long command, or of the first command of its transaction. */
+  /** The name of the long command, or of the first command of its transaction. Only for admins. */
   command: string;
   /** The command reached a limit and was rolled back. */
   failed: boolean;

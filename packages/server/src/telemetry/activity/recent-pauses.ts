@@ -17,7 +17,7 @@ export class RecentPauses {
       timeMs: Math.round(wallMs),
       durationUs: Math.round(durationMs * 1000),
       reason,
-      // Only the name of a known command is kept, because every viewer sees it.
+      // Only the name of a known command is kept, because any other word may be a secret.
       command: commandNamed(command?.args[0] ?? '')?.name.toUpperCase() ?? '',
       failed: command?.hasFinished === false,
     };

@@ -339,7 +339,7 @@ export const messageFields: Readonly<Record<keyof Messages, readonly Field[]>> =
     {"name":"timeMs","jsonName":"time_ms","kind":"uint64","description":"When it began, in ms since 1970."},
     {"name":"durationUs","jsonName":"duration_us","kind":"uint64"},
     {"name":"reason","jsonName":"reason","kind":"string","description":"\"command\" for a long command; \"apply\" or \"transfer\" for a very large change or message."},
-    {"name":"command","jsonName":"command","kind":"string","description":"The name of the long command, or of the first command of its transaction."},
+    {"name":"command","jsonName":"command","kind":"string","description":"The name of the long command, or of the first command of its transaction. Only for admins."},
     {"name":"failed","jsonName":"failed","kind":"bool","description":"The command reached a limit and was rolled back."},
   ],
   ClientUse: [

@@ -91,7 +91,10 @@ function samplesOf(nodeId: string, sources: ReportSources, origin: Origin): Node
       .slice(0, LISTED_MAX)
       .map(({ key, type, bytes }) => ({ key: nameOf(key), type, bytes })),
     keysExamined: examinedCount,
-    pauses: activity.traffic.pauses.all(Date.now()).map((pause) => ({ nodeId, ...pause })),
+    // A pause has no principal. Others find their own commands among the long ones.
+    pauses: activity.traffic.pauses
+      .all(Date.now())
+      .map((pause) => ({ nodeId, ...pause, command: isAdmin ? pause.command : '' })),
     slowRequests: activity.traffic.slowBatches
       .all()
       .filter(isOwn)
