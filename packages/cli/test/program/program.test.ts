@@ -122,6 +122,7 @@ describe('serve', () => {
           },
           access: { roles: [], bindings: [], tokens: [] },
           omittedAccess: [],
+          layers: expect.any(Object),
           safeguards: {
             inUse: ['http.metrics'],
             lacking: [
@@ -129,8 +130,10 @@ describe('serve', () => {
               'listen.client',
               'listen.raft',
               'http.rest',
+              'http.metrics host',
               'http.allowed_hosts',
             ],
+            givenUp: ['tls.cert'],
           },
           waitForJoin: false,
           zone: '',

@@ -79,6 +79,8 @@ export interface NodeOptions extends Fields<'node' | 'listen' | 'cluster' | 'acc
   readonly access: AccessPolicy;
   /** If `access` is not open, its lists that are empty only because no option gives them. */
   readonly omittedAccess: readonly PolicyList[];
+  /** By the key of each given replicated option, its sources. The first one takes precedence. */
+  readonly layers: Readonly<Record<string, readonly Layer[]>>;
   readonly tls: TlsOptions | undefined;
   readonly safeguards: Safeguards;
   readonly http: HttpOptions;
@@ -122,4 +124,10 @@ export interface RunningNode {
   readonly isSharded?: boolean;
   /** Resolves when the node has shut down for any reason. Never rejects. */
   readonly closed: Promise<ExitReason>;
+}
+
+/** The value that one source, such as the file, gives an option. */
+interface Layer {
+  readonly from: string;
+  readonly value: unknown;
 }

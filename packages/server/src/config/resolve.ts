@@ -60,7 +60,8 @@ export function resolveOptions(sources: readonly Source[], around: Surroundings)
   const wrong = read.errors[0] ?? brokenRules(read)[0];
   if (wrong !== undefined) throw wrong;
   const memoryBytes = read.specified['node.memory_bytes'] ?? around.memoryBytes ?? Infinity;
-  return { ...read, options: nodeOptions(read.specified, { ...around, memoryBytes }) };
+  const options = nodeOptions(read.specified, { ...around, memoryBytes });
+  return { ...read, options: { ...options, layers: read.layers } };
 }
 
 /** Returns all errors in individual values or, if there are none, all cross-option errors. */
@@ -84,12 +85,14 @@ interface Read {
   readonly specified: SpecifiedOptions;
   readonly origins: ReadonlyMap<OptionKey, Origin>;
   readonly winners: ReadonlyMap<OptionKey, Given>;
+  readonly layers: NodeOptions['layers'];
   readonly errors: ConfigError[];
 }
 
 function readSources(sources: readonly Source[]): Read {
   const specified: SpecifiedOptions = {};
   const winners = new Map<OptionKey, Given>();
+  const layers: Record<string, NodeOptions['layers'][string]> = {};
   const errors: ConfigError[] = [];
   for (const key of optionKeys) {
     for (const source of sources.toReversed()) {
@@ -97,6 +100,8 @@ function readSources(sources: readonly Source[]): Read {
       if (given === undefined) continue;
       errors.push(...assign(specified, key, given));
       winners.set(key, given);
+      if (!optionSpecs[key].replicated) continue;
+      layers[key] = [{ from: given.from, value: specified[key] }, ...(layers[key] ?? [])];
     }
   }
   applyDefaultHost(specified);
@@ -107,7 +112,7 @@ function readSources(sources: readonly Source[]): Read {
       { key: given.key, ...given.place([]), from: given.from },
     ]),
   );
-  return { specified, origins, winners, errors };
+  return { specified, origins, winners, layers, errors };
 }
 
 /** Applies `listen.host` to the listen addresses that have only a port. */
@@ -179,7 +184,10 @@ function nameOf(key: OptionKey): string {
   return optionSpecs[key].flag?.name ?? key;
 }
 
-function nodeOptions(specified: SpecifiedOptions, around: Surroundings): NodeOptions {
+function nodeOptions(
+  specified: SpecifiedOptions,
+  around: Surroundings,
+): Omit<NodeOptions, 'layers'> {
   const member = ownEntry(specified);
   const id = withFallback(specified, 'node.id');
   const founders = specified['cluster.genesis']?.map(({ id, client, raft }) => ({

@@ -13,10 +13,11 @@ import type { OptionKey } from './schema.js';
 import { BUILT_IN_RULES, NO_LIST } from './sections/tls.js';
 import type { SpecifiedOptions } from './source.js';
 
-/** The keys of such options. One that is turned off on purpose is in neither list. */
+/** The keys of such options in one start. One that does not matter to it is in no list. */
 export interface Safeguards {
   readonly inUse: readonly string[];
   readonly lacking: readonly string[];
+  readonly givenUp: readonly string[];
 }
 
 interface Safeguard {
@@ -24,10 +25,18 @@ interface Safeguard {
   isStrict(options: SpecifiedOptions): boolean;
   /** Whether its default lets them in. It is called only if the option is not set. */
   isMissed(options: SpecifiedOptions): boolean;
+  /** Whether another option gives it up on purpose. It is called only if the option is not set. */
+  isWaived?(options: SpecifiedOptions): boolean;
+  /** A value that keeps clients out. */
+  readonly example: string;
   /** How a start gives the option up on purpose. */
   readonly remedy: string;
 }
 
+/** `http.metrics` protects in two ways: by its port and by its host. */
+const METRICS_HOST = 'http.metrics host';
+
+type SafeguardKey = OptionKey | typeof METRICS_HOST;
 type EntryKey = (typeof entryKeys)[number];
 
 const isOneHost = (host = ''): boolean => host !== '' && !isUnspecified(host);
@@ -43,36 +52,50 @@ function defaultsToEveryInterface(options: SpecifiedOptions, key: EntryKey): boo
 const servesRest = (options: SpecifiedOptions): boolean =>
   isOpen(options) && listenAddress(options, 'http.rest') !== undefined;
 
-const EVERY_INTERFACE = 'To listen on every interface, start once with listen.host: 0.0.0.0';
+const anyAddress: Pick<Safeguard, 'example' | 'isWaived' | 'remedy'> = {
+  isWaived: ({ 'listen.host': host }) => host !== undefined && !isOneHost(host),
+  example: '127.0.0.1:PORT',
+  remedy: 'To listen on every interface, start once with listen.host: 0.0.0.0',
+};
 
 const address = (key: EntryKey): Safeguard => ({
   isStrict: (options) => isOpen(options) && isOneHost(options[key]?.host),
   isMissed: (options) => defaultsToEveryInterface(options, key),
-  remedy: EVERY_INTERFACE,
+  ...anyAddress,
 });
 
 const redisAddressKeys = ['redis.listen', 'redis.cluster_listen', 'redis.sentinel_listen'] as const;
 
 /** Such a port is off by default, but opens further if its address loses the host. */
-const redisAddress = (key: (typeof redisAddressKeys)[number]): Safeguard => ({
+const optionalAddress = (key: (typeof addressKeys)[number]): Safeguard => ({
   isStrict: (options) => isOpen(options) && isOneHost(options[key]?.host),
   isMissed: (options) =>
     isOpen(options) && options['listen.host'] === undefined && hasNoHost(options[key]),
-  remedy: EVERY_INTERFACE,
+  ...anyAddress,
 });
 
-const portMode = (key: 'http.client_auth' | 'redis.client_auth'): Safeguard => ({
+const servesRedis = (options: SpecifiedOptions): boolean =>
+  redisAddressKeys.some((key) => options[key] !== undefined);
+
+const portMode = (
+  key: 'http.client_auth' | 'redis.client_auth',
+  isServed: Safeguard['isMissed'],
+): Safeguard => ({
   isStrict: (options) => options[key] === 'require',
   // `tls.client_auth` defaults to its strictest value, but the other ports default to it.
-  isMissed: (options) => hasTls(options) && (options['tls.client_auth'] ?? 'require') !== 'require',
-  remedy: 'To relax it, start once with the new value',
+  isMissed: (options) =>
+    isServed(options) && hasTls(options) && (options['tls.client_auth'] ?? 'require') !== 'require',
+  example: 'require',
+  remedy: `To admit clients without a certificate, start once with ${key}: none`,
 });
 
 /** An option that is not listed here must be listed as harmless in this module's test. */
-export const safeguards: { readonly [Key in OptionKey]?: Safeguard } = {
+export const safeguards: { readonly [Key in SafeguardKey]?: Safeguard } = {
   'tls.cert': {
     isStrict: () => true,
     isMissed: (options) => !options['listen.insecure'],
+    isWaived: (options) => options['listen.insecure'] === true,
+    example: 'node.crt',
     remedy:
       'To turn TLS off, start once with --insecure, and with listen.host: 127.0.0.1 unless other ' +
       'machines should reach the node',
@@ -80,26 +103,30 @@ export const safeguards: { readonly [Key in OptionKey]?: Safeguard } = {
   'tls.crl': {
     isStrict: (options) => options['tls.crl'] !== NO_LIST,
     isMissed: hasTls,
+    example: 'ca.crl',
     remedy: `To accept the revoked certificates, start once with --tls-crl=${NO_LIST}`,
   },
   'tls.identities': {
     isStrict: (options) => options['tls.identities']?.[0] !== BUILT_IN_RULES,
     isMissed: hasTls,
+    example: 'node/<name>=uri:spiffe://example.org/node/<name>',
     remedy: `To accept the built-in URIs, start once with --tls-identity=${BUILT_IN_RULES}`,
   },
-  'http.client_auth': portMode('http.client_auth'),
-  'redis.client_auth': portMode('redis.client_auth'),
+  'http.client_auth': portMode('http.client_auth', servesRest),
+  'redis.client_auth': portMode('redis.client_auth', servesRedis),
   'listen.host': {
     isStrict: (options) => isOpen(options) && isOneHost(options['listen.host']),
     isMissed: (options) =>
       entryKeys.some((key) => defaultsToEveryInterface(options, key)) ||
       (isOpen(options) && addressKeys.some((key) => hasNoHost(options[key]))),
-    remedy: EVERY_INTERFACE,
+    ...anyAddress,
+    example: '127.0.0.1',
   },
   'listen.client': address('listen.client'),
   'listen.raft': address('listen.raft'),
   'http.rest': address('http.rest'),
-  ...Object.fromEntries(redisAddressKeys.map((key) => [key, redisAddress(key)])),
+  ...Object.fromEntries(redisAddressKeys.map((key) => [key, optionalAddress(key)])),
+  [METRICS_HOST]: optionalAddress('http.metrics'),
   // A node listens only on loopback if its own entry has such an address.
   'cluster.genesis': {
     isStrict: (options) =>
@@ -108,42 +135,62 @@ export const safeguards: { readonly [Key in OptionKey]?: Safeguard } = {
       entryKeys.some((key) => !options[key] && isOneHost(listenAddress(options, key)?.host)),
     isMissed: (options) =>
       entryKeys.some((key) => !options[key] && defaultsToEveryInterface(options, key)),
-    remedy: EVERY_INTERFACE,
+    ...anyAddress,
+    example: 'an entry of its own on 127.0.0.1',
   },
   'http.metrics': {
     isStrict: (options) => isOpen(options) && !hasMetricsOnRest(options),
     isMissed: servesRest,
-    remedy: "To serve the metrics on the REST port, start once with that port's address",
+    example: '127.0.0.1:3090',
+    remedy: 'To serve the metrics on the REST port, start once with http.metrics at its address',
   },
   'http.allowed_hosts': {
     isStrict: (options) => isOpen(options) && options['http.allowed_hosts']?.length !== 0,
     isMissed: servesRest,
+    example: '[cache.example.org]',
     remedy: 'To accept any name, start once with http.allowed_hosts: []',
   },
 };
 
-const safeguardKeys = Object.keys(safeguards) as OptionKey[];
+const safeguardKeys = Object.keys(safeguards) as SafeguardKey[];
+
+function isSet(options: SpecifiedOptions, key: SafeguardKey): boolean {
+  const option = key === METRICS_HOST ? 'http.metrics' : key;
+  // An unset shell variable turns `$HOST:3000` into an address without a host.
+  const lacksHost = addressKeys.some((one) => one === option && hasNoHost(options[one]));
+  return options[option] !== undefined && (!lacksHost || key === 'http.metrics');
+}
 
 export function safeguardsOf(options: SpecifiedOptions): Safeguards {
-  // An unset shell variable turns `$HOST:3000` into an address without a host.
-  const isSet = (key: OptionKey): boolean =>
-    options[key] !== undefined &&
-    ![...entryKeys, ...redisAddressKeys].some((one) => one === key && hasNoHost(options[one]));
+  const where = (holds: (one: Safeguard, isGiven: boolean) => boolean | undefined): string[] =>
+    safeguardKeys.filter((key) => holds(safeguards[key] as Safeguard, isSet(options, key)));
   return {
-    inUse: safeguardKeys.filter((key) => isSet(key) && safeguards[key]?.isStrict(options)),
-    lacking: safeguardKeys.filter((key) => !isSet(key) && safeguards[key]?.isMissed(options)),
+    inUse: where((one, isGiven) => isGiven && one.isStrict(options)),
+    lacking: where((one, isGiven) => !isGiven && one.isMissed(options)),
+    givenUp: where((one, isGiven) =>
+      isGiven ? isOpen(options) && !one.isStrict(options) : one.isWaived?.(options),
+    ),
   };
 }
 
-/** Returns an error if this start lacks a safeguard that the previous one used. */
+/** A safeguard stays recorded, even while its port is off, until a start gives it up on purpose. */
+export function safeguardsAfter(recorded: readonly string[], start: Safeguards): string[] {
+  const kept = recorded.filter((key) => !start.givenUp.includes(key));
+  return [...new Set([...kept, ...start.inUse])];
+}
+
+/** Returns an error if this start lacks recorded safeguards. */
 export function lostSafeguardError(
-  previous: readonly string[],
+  recorded: readonly string[],
   { lacking }: Safeguards,
 ): string | undefined {
-  const lost = safeguardKeys.find((key) => lacking.includes(key) && previous.includes(key));
-  if (lost === undefined) return undefined;
+  const lost = safeguardKeys.filter((key) => lacking.includes(key) && recorded.includes(key));
+  if (lost.length === 0) return undefined;
+  const names = lost.map((key) => `${key} (such as ${safeguards[key]?.example})`);
+  const remedies = new Set(lost.map((key) => safeguards[key]?.remedy));
   return (
-    `this node last ran with ${lost}, and would admit more clients without it: start it with its ` +
-    `usual configuration. ${safeguards[lost]?.remedy}`
+    `this node has run with ${names.join(', ')}, and would admit more clients without ` +
+    `${lost.length === 1 ? 'it' : 'them'}: start it with its usual configuration. ` +
+    [...remedies].join('. ')
   );
 }

@@ -8,6 +8,7 @@ import { realClock, sha256Of } from '@cashe/frontend/system';
 import { byNode, Cluster, type HostConfig, type PeerIntroduction } from '@cashe/host';
 import { PageMemory } from '@cashe/store';
 import { tailError } from '../config/limit-rules.js';
+import { safeguardsAfter } from '../config/safeguards.js';
 import { configurationCodec, type PeerHandler, shownName } from '../rpc/index.js';
 import { realScheduler, turnScheduler } from '../system/real-time.js';
 import {
@@ -152,7 +153,7 @@ export class Startup {
     storage.onProgress = (done, total) =>
       startProgress.report(0, { step: 'checking its log', done, total });
     const openLog = await storage.log(admission);
-    const safeguards = options.safeguards.inUse;
+    const safeguards = safeguardsAfter(identity.safeguards ?? [], options.safeguards);
     if (safeguards.join() !== (identity.safeguards ?? []).join()) {
       await storage.amendIdentity({ safeguards });
     }

@@ -169,8 +169,8 @@ describe('any file of valid options', () => {
         expect(json.options).toEqual(yaml.options);
         const again = resolve({}, printed(yaml), 'printed.yaml');
         // The printed file spells defaults out, so it lacks fewer options.
-        const { safeguards } = again.options;
-        expect(again.options).toEqual({ ...yaml.options, safeguards });
+        const { layers, safeguards } = again.options;
+        expect(again.options).toEqual({ ...yaml.options, layers, safeguards });
         expect(lostSafeguardError(yaml.options.safeguards.inUse, safeguards)).toBeUndefined();
         expect(effectiveValues(again).map(({ value }) => value)).toEqual(
           effectiveValues(yaml).map(({ value }) => value),
@@ -193,7 +193,8 @@ describe('any file of valid options', () => {
         const merged = [parseConfig(JSON.stringify(fileOf(both)), 'both.json')];
         const outcome = (list: typeof sources): unknown => {
           try {
-            return resolveOptions(list, { terminal: false }).options;
+            // Only the layers tell which source gave a value.
+            return { ...resolveOptions(list, { terminal: false }).options, layers: {} };
           } catch (error) {
             // The combination may violate a cross-option rule. Both must then fail the same way.
             return (error as Error).message.replace(/^[^ ]+ /, '');

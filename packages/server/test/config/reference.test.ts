@@ -43,7 +43,7 @@ describe('the example file', () => {
     expect([...errors, ...configErrors([source])]).toEqual([]);
     const plain = resolveOptions([], { terminal: false }).options;
     const { settings, ...specified } = resolveOptions([source], { terminal: false }).options;
-    expect({ ...specified, settings: {} }).toEqual(plain);
+    expect({ ...specified, settings: {}, layers: {} }).toEqual(plain);
     expect(settings).toMatchObject({ reads: 'quorum', replicationFactor: 3 });
   });
 

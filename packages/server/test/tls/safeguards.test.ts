@@ -1,10 +1,10 @@
-// A start that lacks an option never admits more clients than the previous start did.
+// A start that lacks an option never admits more clients than the earlier starts did.
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, it } from '@jest/globals';
 import { resolveOptions } from '../../src/config/resolve.js';
-import { lostSafeguardError, safeguards } from '../../src/config/safeguards.js';
+import { lostSafeguardError, safeguards, safeguardsAfter } from '../../src/config/safeguards.js';
 import { optionKeys, optionSpecs } from '../../src/config/schema.js';
 import { startNode } from '../../src/embedding/embedding.js';
 import { TestCa, TestPairFiles } from '../support/certificates.js';
@@ -25,7 +25,8 @@ async function run(name: string, options: object): Promise<void> {
   await node.stop();
 }
 
-const relaxed = { tls: { ...tls, clientAuth: 'none' } };
+const portless = { tls: { ...tls, clientAuth: 'none' } };
+const relaxed = { ...portless, rest: '127.0.0.1:0', redis: '127.0.0.1:0' };
 
 it.each([
   ['tls.cert', { tls }, {}, { insecure: true }, '--insecure'],
@@ -51,17 +52,25 @@ it.each([
     { ...relaxed, [name]: 'require' },
     relaxed,
     { ...relaxed, [name]: 'none' },
-    'the new value',
+    `${key}: none`,
   ]),
 ])('gives up %s only if a start says so', async (key: string, on, lacking, off, remedy) => {
   await run(key, on);
-  const refusal = new RegExp(`last ran with ${key}.*${remedy}`);
+  const refusal = new RegExp(`has run with ${key}.*${remedy}`);
   await expect(run(key, lacking)).rejects.toThrow(refusal);
   await expect(run(key, lacking)).rejects.toThrow(refusal);
   await run(key, off);
   await run(key, lacking);
   await run(key, on);
   await expect(run(key, lacking)).rejects.toThrow(refusal);
+});
+
+it('lets a start lack a port with its client_auth, and still expects it afterwards', async () => {
+  await run('ports', { ...relaxed, restClientAuth: 'require', redisClientAuth: 'require' });
+  await run('ports', portless);
+  await expect(run('ports', relaxed)).rejects.toThrow(
+    /http.client_auth \(such as require\), redis.client_auth .*http.client_auth: none.*redis/,
+  );
 });
 
 function resolved(values: object) {
@@ -72,8 +81,11 @@ function resolved(values: object) {
   return resolveOptions([new Map(given)], { terminal: false }).options;
 }
 
-const refusalOf = (before: object, now: object) =>
-  lostSafeguardError(resolved(before).safeguards.inUse, resolved(now).safeguards);
+/** The error of the last of several starts. */
+function refusalOf(...starts: object[]): string | undefined {
+  const all = starts.map((values) => resolved(values).safeguards);
+  return lostSafeguardError(all.slice(0, -1).reduce(safeguardsAfter, []), all.at(-1));
+}
 
 const entry = { id: 'raft0', client: '127.0.0.1:1', raft: '127.0.0.1:2' };
 const remote = { id: 'raft0', client: 'a:1', raft: 'a:2', rest: 'a:3' };
@@ -91,6 +103,7 @@ it.each([
   ['http.rest', '127.0.0.1:3', { 'cluster.genesis': [remote] }, everywhere],
   ['cluster.genesis', [entry], {}, everywhere],
   ['http.metrics', '127.0.0.1:4', rest, { 'http.metrics': ':3' }],
+  ['http.metrics', '127.0.0.1:4', { 'http.metrics': ':4' }, everywhere],
   ['http.allowed_hosts', ['cache.example'], rest, { 'http.allowed_hosts': [] }],
 ])('keeps %s: %j beside %j, on a node that is open to the network', (key, value, others, off) => {
   const secured = { 'tls.cert': tls.cert, 'tls.key': tls.key, 'tls.ca': tls.ca };
@@ -98,7 +111,10 @@ it.each([
     const lacking = { ...open, ...others };
     const on = { ...lacking, [key]: value };
     expect(refusalOf(on, on)).toBeUndefined();
-    expect(refusalOf(on, lacking)).toContain(`last ran with ${key},`);
+    expect(refusalOf(on, lacking)).toContain(` ${key} `);
+    // A start without any option is not open to the network, and has no optional port.
+    expect(refusalOf(on, {}, lacking)).toContain(` ${key} `);
+    expect(refusalOf(on, { ...lacking, ...off }, lacking)).toBeUndefined();
     expect(refusalOf(on, { ...lacking, ...off })).toBeUndefined();
     expect(refusalOf({ ...lacking, ...off }, lacking)).toBeUndefined();
   }
@@ -149,7 +165,7 @@ it('knows of every option whether its absence admits more clients', () => {
   // A replicated option that a start lacks keeps its value.
   const local = optionKeys.filter((key) => !optionSpecs[key].replicated);
   const classified = [
-    ...Object.keys(safeguards),
+    ...new Set(Object.keys(safeguards).map((name) => name.split(' ')[0])),
     ...Object.values(harmless).join(' ').split(/\s+/),
   ];
   expect(classified.sort()).toEqual(local.sort());

@@ -1,7 +1,7 @@
 /**
  * A configuration run. In each round the operator edits the nodes' file, runs commands and restarts
- * nodes, all at once. A node may get an edit late, start without some of its options, or crash
- * while it starts. `ConfigurationCheck` has the invariants.
+ * nodes, all at once. A node may get an edit late, start without some of its options or without
+ * a flag that hid an old value, or crash while it starts. `ConfigurationCheck` has the invariants.
  */
 import { type AccessPolicy, openPolicy } from '@cashe/codec';
 import type { AdminCall } from '@cashe/host';
@@ -37,6 +37,7 @@ const STARTS_WITHIN_MS = 40_000;
 const QUIET_MS = 300;
 /** Starts use promises, which run only between the steps. */
 const STEP_MS = 5;
+const HIDDEN_CAPACITY = FIRST_VALUE - 1;
 const INITIAL: Values = { entriesMax: FIRST_VALUE, defaultTtlMs: 0, access: 0 };
 
 export async function runConfiguration(simulation: Simulation): Promise<SimulationResult> {
@@ -50,11 +51,16 @@ function policyOf(number: number): AccessPolicy {
   return { ...openPolicy, roles: [{ name: 'app', grants: [] }], tokens };
 }
 
+/** With `hasOldFile`, the capacity is a flag that hides a value which nobody wants any more. */
 function optionsOf(
-  { access, ...settings }: Partial<Values>,
+  { access, ...given }: Partial<Values>,
   isPartial: boolean,
+  hasOldFile: boolean,
 ): ReplicatedOptions {
-  const common = { settings, keyGroups: 1 };
+  const flag = given.entriesMax === undefined ? [] : [{ from: 'flag', value: given.entriesMax }];
+  const sources = [...flag, ...(hasOldFile ? [{ from: 'file', value: HIDDEN_CAPACITY }] : [])];
+  const settings = hasOldFile ? { entriesMax: HIDDEN_CAPACITY, ...given } : given;
+  const common = { settings, keyGroups: 1, layers: { 'cache.capacity': sources } };
   if (!isPartial) {
     return { ...common, access: access ? policyOf(access) : openPolicy, omittedAccess: [] };
   }
@@ -71,6 +77,8 @@ class ConfigurationRun {
   readonly #versions: Map<SimNode, number> = new Map();
   /** The nodes whose start has not ended. */
   readonly #starting: Set<SimNode> = new Set();
+  /** The nodes that have served with a flag over their old file. */
+  readonly #flagged: Set<SimNode> = new Set();
   readonly #isOrderly: boolean;
   #lastValue = FIRST_VALUE;
   #appliedIndex = 0;
@@ -175,7 +183,8 @@ class ConfigurationRun {
     const text = `${JSON.stringify(given)}${isPartial ? ' and a policy without tokens' : ''}`;
     world.trace(() => `${node.nodeId} starts with ${text}`);
     const start = check.begin(node.nodeId, given, isPartial);
-    const options = { ...optionsOf(given, isPartial), id: node.nodeId };
+    const hasOldFile = given.entriesMax !== undefined || this.#flagged.has(node);
+    const options = { ...optionsOf(given, isPartial, hasOldFile), id: node.nodeId };
     this.#starting.add(node);
     node.configure = (context, ports) => {
       const alive = node.alive();
@@ -183,6 +192,7 @@ class ConfigurationRun {
         if (!alive()) return;
         if (error === undefined) {
           check.served(start);
+          if (hasOldFile) this.#flagged.add(node);
           this.#starting.delete(node);
           return;
         }

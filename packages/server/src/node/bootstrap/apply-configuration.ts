@@ -22,6 +22,7 @@ import {
   type ReplicatedOptions,
   requestOf,
 } from './configured-changes.js';
+import { hiddenAfter, uncoveredKeys, withoutUncovered } from './hidden-values.js';
 import { queryLeader } from './leader-query.js';
 import type { Genesis } from './records.js';
 
@@ -44,6 +45,7 @@ interface Ports {
 const FINAL: readonly Code[] = [Code.INVALID_ARGUMENT];
 const POLL_MS = 20;
 const OVERRIDDEN = 'configured setting overridden by the cluster';
+const UNCOVERED = 'configured value ignored, because an earlier start overrode it';
 
 export class StartingConfiguration {
   /** Whether the cluster may reject the options, so that the node must not serve before `apply`. */
@@ -56,7 +58,12 @@ export class StartingConfiguration {
 
   /** Throws an AdmissionError if the policy lacks a list that it had at an earlier start. */
   constructor(start: Start, ports: Ports) {
-    const { genesis, isNewMember, nodeUid, options, previous } = start;
+    const { genesis, isNewMember, nodeUid, previous } = start;
+    const options = withoutUncovered(start.options, previous);
+    if (typeof options === 'string') throw new AdmissionError(options);
+    for (const option of uncoveredKeys(options, previous?.hidden)) {
+      ports.log.warn(UNCOVERED, { option, remedy: 'give the override again, or edit the value' });
+    }
     const request = requestOf(options, previous, start);
     const lost = request.omitted.find((list) => previous?.access?.[list].length);
     if (lost !== undefined) throw new AdmissionError(omittedText(lost));
@@ -77,7 +84,7 @@ export class StartingConfiguration {
     const hasGroupsEdit = previous !== undefined && hasNewGroups;
     this.isPending = !this.#isSettled && (awaited.policy || awaited.settings || hasGroupsEdit);
     if (this.isPending) ports.calls.hold.begin(awaited);
-    [this.#start, this.#ports, this.#request] = [start, ports, request];
+    [this.#start, this.#ports, this.#request] = [{ ...start, options }, ports, request];
   }
 
   /** Stores the options at once if the cluster need not be asked. Call this before `apply`. */
@@ -129,10 +136,14 @@ export class StartingConfiguration {
 
   /** Makes the next start wait for the cluster, even if the edit has been undone by then. */
   async #recordSubmission(): Promise<void> {
-    const { previous } = this.#start;
+    const { options, previous } = this.#start;
     const submitted = [...new Set([...(previous?.submitted ?? []), ...this.#request.edited])];
-    if (previous === undefined || submitted.length === (previous.submitted?.length ?? 0)) return;
-    await this.#ports.record({ ...previous, submitted });
+    if (previous === undefined) return;
+    // A value stays hidden until the cluster has accepted the start that uses it.
+    const hidden = { ...previous.hidden, ...hiddenAfter(options, previous.hidden) };
+    const before = [previous.submitted ?? [], previous.hidden ?? {}];
+    if (isDeepStrictEqual([submitted, hidden], before)) return;
+    await this.#ports.record({ ...previous, submitted, hidden });
   }
 
   async #record(seen: readonly EditPosition[]): Promise<void> {

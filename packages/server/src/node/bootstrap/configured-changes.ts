@@ -5,6 +5,7 @@
 import { type AccessPolicy, type EditPosition, isOpenPolicy, openPolicy } from '@cashe/codec';
 import { type ConfigurationRequest, hashesOf } from '@cashe/host';
 import type { GivenSettings, NodeOptions } from '../../config/options.js';
+import { type HiddenValues, hiddenAfter } from './hidden-values.js';
 
 /** The last value of each replicated option that the cluster accepted, in the identity file. */
 export interface Configured {
@@ -16,18 +17,20 @@ export interface Configured {
   readonly seen?: readonly EditPosition[];
   /** The keys whose edits later starts have submitted. The cluster may have applied them. */
   readonly submitted?: readonly string[];
+  readonly hidden?: HiddenValues;
 }
 
 export type ReplicatedOptions = Pick<
   NodeOptions,
-  'settings' | 'keyGroups' | 'access' | 'omittedAccess'
+  'settings' | 'keyGroups' | 'access' | 'omittedAccess' | 'layers'
 >;
 
 export function configuredBy(
-  { settings, keyGroups, access }: ReplicatedOptions,
+  options: ReplicatedOptions,
   previous: Configured | undefined,
   seen: readonly EditPosition[],
 ): Configured {
+  const { settings, keyGroups, access } = options;
   const given = hashesOf({ settings, policy: access });
   return {
     settings: { ...previous?.settings, ...settings },
@@ -35,6 +38,7 @@ export function configuredBy(
     access: isOpenPolicy(access) ? (previous?.access ?? access) : access,
     seen,
     submitted: previous?.submitted?.filter((key) => !given.has(key)) ?? [],
+    hidden: hiddenAfter(options, previous?.hidden),
   };
 }
 

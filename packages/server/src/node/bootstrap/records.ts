@@ -157,7 +157,7 @@ export interface Identity {
   /** The logs from which `cashe recover --group` continued, on any node. */
   readonly recoveredShards?: LogEnd[] | undefined;
   readonly configured?: Configured | undefined;
-  /** The safeguards that the previous start used. */
+  /** The safeguards that a start has used, and no later one has given up. */
   readonly safeguards?: readonly string[] | undefined;
 }
 

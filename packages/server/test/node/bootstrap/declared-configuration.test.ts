@@ -34,7 +34,7 @@ function policyWith(token: number | undefined): AccessPolicy {
 }
 
 function optionsOf({ token, ...settings }: File): ReplicatedOptions {
-  return { settings, access: policyWith(token), keyGroups: 1, omittedAccess: [] };
+  return { settings, access: policyWith(token), keyGroups: 1, omittedAccess: [], layers: {} };
 }
 
 class MetaGroup {

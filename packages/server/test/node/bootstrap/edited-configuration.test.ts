@@ -1,6 +1,9 @@
 // Edits the configuration of real nodes, and follows the advice of each message literally.
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { connectAdmin } from '@cashe/client/admin';
-import { afterEach, expect, it } from '@jest/globals';
+import { afterAll, afterEach, expect, it } from '@jest/globals';
 import { cashe } from '../../../../cli/test/support/command.js';
 import type { EmbeddedNodeOptions, RunningNode } from '../../../src/index.js';
 import { everything, Place } from '../../support/access-node.js';
@@ -8,6 +11,14 @@ import { until } from '../../support/until.js';
 
 const place = new Place();
 afterEach(() => place.end());
+const directory = mkdtempSync(join(tmpdir(), 'cashe-edited-'));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function fileWith(values: object): EmbeddedNodeOptions {
+  const config = join(directory, 'cashe.json');
+  writeFileSync(config, JSON.stringify(values));
+  return { config };
+}
 
 async function restarted(node: RunningNode, options: EmbeddedNodeOptions): Promise<RunningNode> {
   await node.stop();
@@ -84,6 +95,31 @@ it('changes nothing in a start that lacks its options, or a part of its policy',
   expect(await state()).toEqual(before);
   await (await restarted(node, { access: { roles, bindings, tokens: [] } })).stop();
   await place.node({ access: { roles, bindings } });
+});
+
+it('takes a value that an earlier start overrode for an edit only once it changes', async () => {
+  const file = (capacity: number): EmbeddedNodeOptions => fileWith({ cache: { capacity } });
+  let node = await place.node({ ...file(100), capacity: 1000 });
+  const after = async (options: EmbeddedNodeOptions): Promise<string> => {
+    node = await restarted(node, options);
+    return capacityOf(node);
+  };
+  expect([await after(file(100)), await after(file(100))]).toEqual(['1000', '1000']);
+  expect(await run(node, 'status --ignore-health')).toContain('is 100, but the cluster has 1000');
+  expect([await after({ capacity: 900 }), await after(file(100))]).toEqual(['900', '900']);
+  expect([await after(file(200)), await after(file(100))]).toEqual(['200', '100']);
+});
+
+it('does not bring back a token that only an overridden policy has', async () => {
+  const access = place.policies.of({ root: everything, gone: everything });
+  const tokens = access.tokens.filter(({ name }) => name === 'root');
+  const first = await place.node({ ...fileWith({ access }), access: { tokens } });
+  const node = await restarted(first, fileWith({ access }));
+  expect((await place.policy(node)).tokens.map(({ name }) => name)).toEqual(['root']);
+  await node.stop();
+  const bindings = access.bindings.slice(0, 1);
+  const error = await errorOf(fileWith({ access: { ...access, bindings } }));
+  expect(error).toMatch(/access.bindings has changed, but access.tokens .* overrode/);
 });
 
 it('applies no part of an edit that the cluster rejects', async () => {

@@ -797,7 +797,7 @@ export interface NodeIdentity {
   recoveredShards: LogEnd[];
   /** The replicated options of the node's previous start, as JSON. Empty if they are unknown. */
   configured: string;
-  /** The keys of the options with which the node's previous start kept clients out, as `tls.cert`. */
+  /** The keys of the options that have kept clients out and are not given up, as `tls.cert`. */
   safeguards: string[];
 }
 
