@@ -54,7 +54,7 @@ export async function uniqueCalls(address: string, name: string): Promise<string
     const key = `${name}:${responses.length}`;
     const own = () => ({ metadata: { 'idempotency-key': `${name} ${responses.length}`, ...more } });
     responses.push(await kv.set({ key: `${key}:old`, value: Buffer.from('v') }, own()));
-    responses.push(await kv.clear({ prefix: `${key}:` }, own()));
+    responses.push({ removed: (await kv.clear({ prefix: `${key}:` }, own())).removed });
     responses.push(await kv.invalidateTag({ tag: key }, own()));
     const tagged = { key: `${key}:n`, value: Buffer.from('1'), tags: { names: [key] } };
     responses.push(await kv.set(tagged, own()));

@@ -23,6 +23,9 @@ export const releases = {
   'release-b28e5df4': ['dependent', 'declared'],
 };
 
+/** The data directories that have idempotency records. */
+export const KEYED = ['keyed', 'moving', 'redis-slots', 'mixed', 'loaded', 'dependent'];
+
 export async function cashe(...args: string[]): Promise<string> {
   const { code, text } = await command(args);
   if (code !== 0) throw new Error(`cashe ${args[0]} exited with ${code}: ${text}`);
@@ -48,8 +51,6 @@ export function useFixture(release: string, names: string[]) {
   }, 900_000);
   afterAll(() => rm(pathOf('.'), { recursive: true, force: true }));
 
-  const keyed = names.filter((one) =>
-    ['keyed', 'moving', 'redis-slots', 'mixed', 'loaded', 'dependent'].includes(one),
-  );
+  const keyed = names.filter((one) => KEYED.includes(one));
   return { keyed, pathOf, recordingOf };
 }

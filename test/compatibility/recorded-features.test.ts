@@ -6,11 +6,16 @@ import { contentsOf } from './contents.js';
 import { unpack, withNode } from './fixtures.js';
 import { migrated } from './grouped-keys.js';
 import { keyedCalls, ownTag, TAGGED_KEYS, uniqueCalls } from './recorded-calls.js';
-import { releases, useFixture } from './recorded-data.js';
+import { KEYED, releases, useFixture } from './recorded-data.js';
 import { COUNTERS, runCashe } from './recorded-scenarios.js';
 import { cachedFunctions } from './recorded-writes.js';
 
-describe.each(Object.entries(releases))('%s', (release, names) => {
+// The other releases have none of these features.
+const withFeatures = Object.entries(releases).filter(([, names]) =>
+  names.some((name) => name === 'prepared' || KEYED.includes(name)),
+);
+
+describe.each(withFeatures)('%s', (release, names) => {
   const { keyed, pathOf, recordingOf } = useFixture(release, names);
 
   for (const name of keyed) {
