@@ -19,7 +19,7 @@ const cashe = await connect(process.env.CASHE_URL, { timeoutMs: 100_000 });
 const paths = [
   ...['/users/:id', '/shops/:shop/items/:id', '/tags/:id', '/passed/:id', '/both/:id'],
   ...['/orgs/me/users/:id', '/mixed/all/:id', '/v1/users/:id', '/set/:id', '/used/:id'],
-  ...['/replaced/:id', '/lost/:id', '/teams/7/users/:id'],
+  ...['/replaced/:id', '/renamed/:id', '/lost/:id', '/teams/7/users/:id'],
 ];
 const visitors = new AsyncLocalStorage();
 const own = () => `for ${visitors.getStore()}`;
@@ -39,7 +39,7 @@ const urls = ['/users/me', '/users/7', '/shops/mine/items/7', '/shops/é/items/7
 urls.push('/orgs/me/users/me', '/v1/users/1');
 /** Their routes set the parameter `id` themselves, or call the not-found handler. */
 const disguisedUrls = {
-  express: ['/set/me', '/used/me', '/replaced/me'],
+  express: ['/set/me', '/used/me', '/replaced/me', '/renamed/me'],
   fastify: ['/set/me', '/teams/7/users/me', '/lost/me'],
   hono: ['/set/me', '/lost/me'],
   koa: ['/set/me'],
@@ -71,6 +71,8 @@ async function express(name, options, isInMount) {
   app.get('/mixed/:id/me', passOn).get('/mixed/all/:id', sendOwn);
   app.get('/set/me', setId, sendOwn);
   app.use('/used/me', (request, response) => setId(request, () => sendOwn(request, response)));
+  app.param('name', (request, _response, next) => setId(request, next));
+  app.use('/renamed/:name', sendOwn);
   app.use('/replaced/me', (request, response) => {
     request.params = { id: 'me' };
     sendOwn(request, response);

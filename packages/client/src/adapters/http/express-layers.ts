@@ -19,6 +19,12 @@ interface OpenLayer {
   readonly route: { readonly path: unknown } | undefined;
 }
 
+/** Express's own layer. Depending on the version, it has its path or its parameters' `keys`. */
+interface Layer extends Partial<Pick<OpenLayer, 'route'>> {
+  readonly rawPath?: unknown;
+  readonly keys?: readonly (string | { readonly name: string })[];
+}
+
 /** A route that has run, with its own parameters and those of the mounts around it. */
 interface EnteredRoute {
   readonly path: unknown;
@@ -41,7 +47,7 @@ const wrapped = new WeakSet<object>();
 export function followLayers(request: Request, params: unknown, onError: () => void): void {
   listeners.set(request, onError);
   notice(request);
-  if (!openLayers.has(request)) enter(request, request.next, params, undefined);
+  if (!openLayers.has(request)) enter(request, request.next, params, {});
   // So far, a route with a wildcard has served as middleware.
   const routes = enteredRoutes.get(request)?.filter(({ path }) => !String(path).includes('*'));
   enteredRoutes.set(request, routes ?? []);
@@ -53,8 +59,8 @@ export function followLayers(request: Request, params: unknown, onError: () => v
   wrapped.add(prototype);
   precede(ownerOf(router, 'handle'), ['handle'], (_router, entering) => notice(entering));
   precede(prototype, ERROR_METHODS, (_layer, _error, failed) => listeners.get(failed)?.());
-  precede(prototype, REQUEST_METHODS, ({ route }, entering, _response, next) =>
-    enter(entering, next, assignedParamsOf(entering), route),
+  precede(prototype, REQUEST_METHODS, (entered, entering, _response, next) =>
+    enter(entering, next, assignedParamsOf(entering), entered),
   );
 }
 
@@ -80,9 +86,16 @@ function routeParametersOf(request: Request): unknown[] {
   return [declaredBy(Object.getOwnPropertyDescriptor(request, 'route')?.value, current)];
 }
 
-/** A route's path is a text, a regular expression with named groups, or a list of these. */
 function declaredBy(route: OpenLayer['route'], params: unknown): object {
-  const names = String(route?.path).match(/(?<=:"?|\?<)\w+/g) ?? [];
+  return picked(params, namesIn(route?.path));
+}
+
+/** A path is a text, a regular expression with named groups, or a list of these. */
+function namesIn(path: unknown): string[] {
+  return String(path).match(/(?<=:"?|\?<)\w+/g) ?? [];
+}
+
+function picked(params: unknown, names: readonly string[]): object {
   return Object.fromEntries(names.map((name) => [name, Object(params)[name]]));
 }
 
@@ -92,17 +105,20 @@ function notice(request: Request): void {
 }
 
 /** A router calls one layer at a time, so its earlier layer has ended, with all inside it. */
-function enter(request: object, next: unknown, assigned: unknown, route: OpenLayer['route']): void {
+function enter(request: object, next: unknown, assigned: unknown, layer: Layer): void {
+  const { keys, rawPath, route } = layer;
   const layers = openLayers.get(request) ?? [];
-  const ended = layers.findIndex((layer) => layer.next === next);
+  const ended = layers.findIndex((open) => open.next === next);
   if (ended >= 0) layers.length = ended;
   // Nothing is parsed for the handlers of a route.
   const parsed = layers.at(-1)?.route ? undefined : assigned;
-  const params = route ? declaredBy(route, assigned) : { ...Object(parsed) };
+  // A callback of `app.param` may have added others.
+  const names = keys?.map((key) => (typeof key === 'string' ? key : key.name)) ?? namesIn(rawPath);
+  const params = route ? declaredBy(route, assigned) : picked(parsed, names);
   layers.push({ next, assigned, params, route });
   openLayers.set(request, layers);
   if (route === undefined) return;
-  const entered = { path: route.path, parameters: layers.map((layer) => layer.params) };
+  const entered = { path: route.path, parameters: layers.map((open) => open.params) };
   enteredRoutes.set(request, [...(enteredRoutes.get(request) ?? []), entered]);
 }
 

@@ -24,7 +24,7 @@ const PLACEHOLDERS: readonly RegExp[] = [
 
 /** These stay the same in every release too, but a developer may use one on purpose. */
 const STAGES =
-  /^(dev|develop|development|local|main|master|trunk|staging|prod|production|v?0\.0\.0(-dev)?)$/i;
+  /(^|[:/])(dev(elop(ment)?)?|local|main|master|trunk|staging|prod(uction)?|v?0\.0\.0(-dev)?)$/i;
 
 /** An application's version comes from a build, where a text with spaces is an error message. */
 function isPlaceholderOfBuild(version: string): boolean {

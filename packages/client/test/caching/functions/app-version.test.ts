@@ -62,6 +62,7 @@ it.each([
     [version, 'development', false],
     [version, undefined, false],
   ]),
+  ['refs/heads/main', 'production', true],
   ['main-3f9c2ab', 'production', false],
 ])('for the version %j with NODE_ENV=%s, rejection is %s', async (version, mode, isRejected) => {
   await open(version, undefined);
