@@ -74,6 +74,8 @@ const optionalAddress = (key: (typeof addressKeys)[number]): Safeguard => ({
   ...anyAddress,
 });
 
+const metricsAddress = optionalAddress('http.metrics');
+
 const servesRedis = (options: SpecifiedOptions): boolean =>
   redisAddressKeys.some((key) => options[key] !== undefined);
 
@@ -126,7 +128,11 @@ export const safeguards: { readonly [Key in SafeguardKey]?: Safeguard } = {
   'listen.raft': address('listen.raft'),
   'http.rest': address('http.rest'),
   ...Object.fromEntries(redisAddressKeys.map((key) => [key, optionalAddress(key)])),
-  [METRICS_HOST]: optionalAddress('http.metrics'),
+  [METRICS_HOST]: {
+    ...metricsAddress,
+    // At the REST port's address, the safeguard of that port applies.
+    isMissed: (options) => metricsAddress.isMissed(options) && !hasMetricsOnRest(options),
+  },
   // A node listens only on loopback if its own entry has such an address.
   'cluster.genesis': {
     isStrict: (options) =>

@@ -169,8 +169,8 @@ describe('any file of valid options', () => {
         expect(json.options).toEqual(yaml.options);
         const again = resolve({}, printed(yaml), 'printed.yaml');
         // The printed file spells defaults out, so it lacks fewer options.
-        const { layers, safeguards } = again.options;
-        expect(again.options).toEqual({ ...yaml.options, layers, safeguards });
+        const { safeguards } = again.options;
+        expect(again.options).toEqual({ ...yaml.options, safeguards });
         expect(lostSafeguardError(yaml.options.safeguards.inUse, safeguards)).toBeUndefined();
         expect(effectiveValues(again).map(({ value }) => value)).toEqual(
           effectiveValues(yaml).map(({ value }) => value),
