@@ -54,6 +54,10 @@ func parseURL(text string) (connectionURL, error) {
 	if err != nil {
 		return malformed("has a token with invalid percent-encoding")
 	}
+	// An unset variable must not leave the client with the identity of its certificate.
+	if token == "" && strings.Contains(text, "@") {
+		return malformed("has an empty token before its @")
+	}
 	return connectionURL{endpoints, strings.EqualFold(scheme, "cashes"), token}, nil
 }
 

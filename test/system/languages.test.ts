@@ -120,12 +120,14 @@ afterAll(async () => {
 
 it('takes the same URLs', async () => {
   const port = doors[0].address.split(':')[1];
-  for (const url of [`:${port}`, `CASHE://localhost:${port}/`, `cashe://@${doors[0].address}`]) {
+  for (const url of [`:${port}`, `CASHE://localhost:${port}/`, `cashe://${doors[0].address}`]) {
     await run(`connect ${url}`).prints('connected');
   }
   for (const [url, cause] of [
     ['redis://secret@localhost', 'is a Redis URL'],
     ['secret', 'is not a Cashe URL'],
+    ['cashes://@localhost', 'has an empty token'],
+    ['cashes://secret:@localhost', 'has an empty token'],
     ['cashe://secret@localhost/0', 'has a path or parameters'],
     ['cashe://secret@localhost,localhost:65536', 'has an invalid host or port at position 2'],
     ['cashe://secret@::1', 'has an invalid host or port at position 1'],

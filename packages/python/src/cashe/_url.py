@@ -33,7 +33,11 @@ def parse_url(text: str) -> Url:
         if not _is_endpoint(endpoints[-1]):
             raise _malformed(f"has an invalid host or port at position {position}")
     # The token is the password, or the whole user info if there is no password.
-    return Url(endpoints, scheme.lower() == "cashes", unquote(user_info.split(":", 1)[-1]) or None)
+    token = unquote(user_info.split(":", 1)[-1])
+    # An unset variable must not leave the client with the identity of its certificate.
+    if not token and "@" in url:
+        raise _malformed("has an empty token before its @")
+    return Url(endpoints, scheme.lower() == "cashes", token or None)
 
 
 def _is_endpoint(text: str) -> bool:
