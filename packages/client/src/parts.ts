@@ -10,6 +10,7 @@ export { commandTable } from './commands/gen/table.js';
 export { UnitRunner } from './commands/unit-runner.js';
 export { createServices } from './grpc/client-services.js';
 export { inProcessRpcs } from './grpc/in-process.js';
+export { Locks } from './locks/locks.js';
 export type {
   StreamAttempt,
   StreamConnector,

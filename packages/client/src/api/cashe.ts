@@ -57,7 +57,6 @@ import {
   getWithTags,
   incrementedAs,
   loadedConverts,
-  revisionIfFound,
   timeLeft,
 } from '../keys/conversions.js';
 import { incrementOp } from '../keys/increment.js';
@@ -94,11 +93,7 @@ import {
   withWriteOptions,
 } from '../keys/set-entries.js';
 import { prepared, type TransactionRequest, type TransactionResult } from '../keys/transaction.js';
-import { Contender, type LockClient } from '../locks/contender.js';
-import { Elections } from '../locks/election.js';
-import { acquire, runHolding, tryToAcquire, type WaitLimits } from '../locks/lock.js';
-import { lockOpsWith } from '../locks/lock-client.js';
-import { LockMonitor } from '../locks/lock-monitor.js';
+import type { Locks } from '../locks/locks.js';
 import {
   type ElectOptions,
   type Leadership,
@@ -107,7 +102,6 @@ import {
   lockTtlOf,
   type Registration,
 } from '../locks/options.js';
-import { Registrations } from '../locks/registration.js';
 import type {
   ChannelNames,
   SubscribeOptions,
@@ -142,10 +136,8 @@ export class Cashe<F extends ValueFormat = 'string'> {
   readonly #calls: Calls;
   readonly #invalidations: Invalidations;
   readonly #waitQueues: LockWaitQueues;
-  readonly #lockClient: LockClient;
+  readonly #locks: Locks;
   readonly #createdCaching: Caching | undefined;
-  readonly #elections: Elections;
-  readonly #registrations: Registrations;
   readonly #timeoutMs: number;
   readonly #closeTimeoutMs: number;
   readonly #createdWatches: Watches | undefined;
@@ -173,6 +165,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
       readonly nearMaxBytes?: number | undefined;
       readonly createWatches?: () => Watches;
       readonly Invalidations: typeof Invalidations;
+      readonly Locks: typeof Locks;
       readonly createCaching?: typeof createCaching;
       readonly createCommands?: typeof createCommands;
       readonly loadSubscriptions?: LoadSubscriptions;
@@ -196,29 +189,20 @@ export class Cashe<F extends ValueFormat = 'string'> {
       this.count({ prefix }),
     );
     this.#waitQueues = new LockWaitQueues(settings.time, (key) => this.watch({ key, as: 'bytes' }));
-    // The lock monitor's background reads are not application calls, so they create no trace spans.
-    const untraced = new Calls(core, { ...settings, startSpan: undefined });
-    this.#lockClient = {
-      opsWith: (options) => lockOpsWith(core, this.#calls, options),
-      clusterId: () => core.status().clusterId,
+    this.#locks = new settings.Locks({
+      core,
+      calls: this.#calls,
+      untraced: new Calls(core, { ...settings, startSpan: undefined }),
+      waitQueues: this.#waitQueues,
+      watch: (keys) => this.watch({ ...keys, as: 'string' }),
       onAcquired: () => this.#createdCaching?.scopes.acquiredLock(),
-      monitor: new LockMonitor(settings.time, (key, timeoutMs) => {
-        const options = { timeoutMs, failOpen: false };
-        return untraced.single(
-          optionTables.ttl,
-          key,
-          () => opFor.ttl(key),
-          revisionIfFound,
-          options,
-        );
-      }),
-    };
+    });
     const parts = {
       calls: this.#calls,
       ownWrites,
       unsent: this.#invalidations.unsent,
       keys: this,
-      locks: this.#lockClient,
+      locks: this.#locks.client,
       waitQueues: this.#waitQueues,
       client: {
         [APP_VERSION]: settings.appVersion,
@@ -228,9 +212,6 @@ export class Cashe<F extends ValueFormat = 'string'> {
       },
     };
     this.#createdCaching = settings.createCaching?.(parts, settings.nearMaxBytes);
-    const watch = (keys: WatchOptions<'string'>) => this.watch({ ...keys, as: 'string' });
-    this.#elections = new Elections(this.#lockClient, this.#waitQueues, watch);
-    this.#registrations = new Registrations(this.#lockClient, this.#waitQueues);
     this.#timeoutMs = settings.timeoutMs;
     this.#closeTimeoutMs = settings.closeTimeoutMs;
     this.#createdWatches = settings.createWatches?.();
@@ -726,21 +707,20 @@ export class Cashe<F extends ValueFormat = 'string'> {
    * Locks share the key space with values, so use a key that holds no value.
    */
   async lock(key: string, options: LockOptions = noOptions): Promise<Lock> {
-    return acquire(...this.#contending(key, options, optionTables.lock), this.#waitQueues);
+    return this.#locks.acquire(...this.#contending(key, options, optionTables.lock));
   }
 
   /** Like `lock`, but resolves to undefined at once if the lock is held. An outage rejects. */
   async tryLock(key: string, options: LockOptions = noOptions): Promise<Lock | undefined> {
-    return tryToAcquire(...this.#contending(key, options, optionTables.tryLock));
+    return this.#locks.tryToAcquire(...this.#contending(key, options, optionTables.tryLock));
   }
 
-  #contending(key: string, given: LockOptions, table: OptionTable): [Contender, WaitLimits] {
+  #contending(key: string, given: LockOptions, table: OptionTable): Parameters<Locks['acquire']> {
     const options = checkedOptions(given, table);
     requireKey(key);
     const { deadlineMs } = this.#calls.policy(options, key, table);
     const claim = lockClaim(key, lockTtlOf(options), randomUUID());
-    const contender = new Contender(this.#lockClient, claim, this.#waitQueues.time);
-    return [contender, { deadlineMs, signal: options.signal }];
+    return [claim, { deadlineMs, signal: options.signal }];
   }
 
   /**
@@ -762,7 +742,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     const ttlMs = lockTtlOf(options);
     const { deadlineMs } = this.#calls.policy(options, key, optionTables.register);
     const limits = { deadlineMs: deadlineMs + (timeoutMs === undefined ? ttlMs : 0), signal };
-    return this.#registrations.register(
+    return this.#locks.registrations.register(
       key,
       Buffer.from(setOp({ key, value }, {}).value),
       ttlMs,
@@ -781,7 +761,7 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options: LockOptions = noOptions,
   ): Promise<T> {
     if (typeof run !== 'function') throw invalid('withLock needs a function to run');
-    return runHolding(await this.lock(key, options), run);
+    return this.#locks.runHolding(await this.lock(key, options), run);
   }
 
   /**
@@ -800,13 +780,13 @@ export class Cashe<F extends ValueFormat = 'string'> {
     options = checkedOptions(options, optionTables.elect);
     requireKey(name);
     if (typeof lead !== 'function') throw invalid('elect needs a function to run as the leader');
-    return this.#elections.elect(name, lead, options, lockTtlOf(options));
+    return this.#locks.elections.elect(name, lead, options, lockTtlOf(options));
   }
 
   /** Returns the `candidate` name of the current leader, or undefined if there is no leader. */
   async elected(name: string, options: CallOptions = noOptions): Promise<string | undefined> {
     options = checkedOptions(options, optionTables.elected);
-    return this.#elections.elected(name, options);
+    return this.#locks.elections.elected(name, options);
   }
 
   /**
@@ -817,7 +797,10 @@ export class Cashe<F extends ValueFormat = 'string'> {
     name: string,
     options: Pick<CallOptions, 'signal'> = noOptions,
   ): AsyncIterableIterator<string | undefined> {
-    return this.#elections.follow(name, checkedOptions(options, optionTables.followElected).signal);
+    return this.#locks.elections.follow(
+      name,
+      checkedOptions(options, optionTables.followElected).signal,
+    );
   }
 
   /** Returns the client's current view of the cluster, without contacting a node. */
@@ -846,7 +829,9 @@ export class Cashe<F extends ValueFormat = 'string'> {
     this.#createdWatches?.end();
     this.#createdCaching?.close();
     this.#subscriptions.end();
-    const ends = [this.#elections, this.#registrations].map((one) => one.end(this.#closeTimeoutMs));
+    const ends = [this.#locks.elections, this.#locks.registrations].map((one) =>
+      one.end(this.#closeTimeoutMs),
+    );
     if (ends.some((end) => end !== undefined)) await Promise.all(ends);
     await Promise.all([new Promise<void>((done) => this.#core.close(done)), this.#rpcs?.close()]);
   }

@@ -10,6 +10,7 @@ import { clientHeadersOf } from '../calls/rpc/metadata.js';
 import { NodePool } from '../calls/rpc/node-pool.js';
 import type { ValueFormat } from '../calls/values.js';
 import { warnerOf } from '../calls/warnings.js';
+import { Locks } from '../locks/locks.js';
 import { streamConnectorOf, watchMethod } from '../streams/stream-connector.js';
 import { soleLeaderOf } from '../streams/stream-nodes.js';
 import { Watches } from '../streams/watch/watches.js';
@@ -92,6 +93,7 @@ export async function openClient(
     createCommands,
     createCaching,
     Invalidations,
+    Locks,
     createServices,
     rpcs: pool,
   });

@@ -9,6 +9,7 @@ import { Cashe } from '../../src/api/cashe.js';
 import { createCaching } from '../../src/caching/caching.js';
 import { Invalidations } from '../../src/caching/invalidations.js';
 import { type CasheError, connect } from '../../src/index.js';
+import { Locks } from '../../src/locks/locks.js';
 import { globalTime } from '../support/global-time.js';
 
 let submitted = 0;
@@ -26,7 +27,7 @@ const settings = {
   closeTimeoutMs: 0,
   time: globalTime,
 } as const;
-const cashe = new Cashe(core as Core, { ...settings, createCaching, Invalidations });
+const cashe = new Cashe(core as Core, { ...settings, createCaching, Invalidations, Locks });
 
 /** The client as untyped JavaScript sees it: any arguments can be passed. */
 type Loose = Readonly<Record<string, (...args: readonly unknown[]) => Promise<unknown>>>;

@@ -8,6 +8,7 @@ import {
   createServices,
   Invalidations,
   inProcessRpcs,
+  Locks,
   Subscriptions,
   Watches,
 } from '@cashe/client/parts';
@@ -125,6 +126,7 @@ export class TestCluster {
       createCommands,
       createCaching,
       Invalidations,
+      Locks,
       createServices,
       rpcs: inProcessRpcs((method, request) => this.#admin(method, request), this.#results.runOnce),
       createWatches: () =>

@@ -1,7 +1,7 @@
 // The whole SDK on a simulated cluster. The reference store checks every entry, and the test checks
 // the results of the calls.
 import { Cashe } from '@cashe/client';
-import { createCaching, createCommands, Invalidations } from '@cashe/client/parts';
+import { createCaching, createCommands, Invalidations, Locks } from '@cashe/client/parts';
 import { SimClient } from '../../src/clients/client.js';
 import type { Swarm } from '../../src/run/swarm.js';
 import { Scenario } from './scenario.js';
@@ -76,5 +76,6 @@ export function sdkOf(core: SimClient['core'], simulation: Scenario['simulation'
     createCommands,
     createCaching,
     Invalidations,
+    Locks,
   });
 }

@@ -94,6 +94,8 @@ export async function together(cashe: Cashe): Promise<readonly (string | undefin
   const { leaders } = cashe.status();
   stop();
   await lock.release();
+  await (await cashe.tryLock('l'))?.release();
+  (await cashe.register('services/a', 'host:1')).signal satisfies AbortSignal;
   const numbers = [revision, count, removed, leaders.length].map(String);
   return [...numbers, taken.previous?.value, first?.previous?.value, leader, String(present)];
 }
@@ -105,6 +107,8 @@ export async function spaced(cashe: Cashe): Promise<readonly (User | undefined)[
   const entry: Entry<User> | undefined = await users.getEntry('{1}');
   const touched: User | undefined = await users.getAndTouch('{1}', { ttlMs: 1 });
   const loaded: User = await users.getOrSet('2', async () => ada, { tags: ['t'] });
+  await (await users.register('3', ada)).release();
+  (await users.live()).get('2') satisfies User | undefined;
   const near = cashe.namespace<User>('near', { near: true, ttlMsOf: ({ name }) => name.length });
   const loadUsers = async (ids: string[]) => new Map(ids.map((id) => [id, ada]));
   (await cashe.scope(() => near.getOrSetMany(['2'], loadUsers))) satisfies (User | undefined)[];

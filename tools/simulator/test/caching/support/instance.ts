@@ -1,6 +1,6 @@
 // One process of an application: the whole SDK, which a test can pause or delay responses to.
 import { Cashe } from '@cashe/client';
-import { createCaching, createCommands, Invalidations, Watches } from '@cashe/client/parts';
+import { createCaching, createCommands, Invalidations, Locks, Watches } from '@cashe/client/parts';
 import { cacheGet } from '@cashe/codec/api';
 import { type Caller, type Connector, type Core, createCore } from '@cashe/engine';
 import { type CoreOptions, coreDefaults } from '@cashe/engine/api';
@@ -82,6 +82,7 @@ export class Instance {
       createWatches: () => new Watches(watches),
       createCommands,
       Invalidations,
+      Locks,
       createCaching: (...args) => {
         this.caching = createCaching(...args);
         return this.caching;
