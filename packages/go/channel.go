@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"google.golang.org/grpc"
@@ -25,13 +24,16 @@ const (
 	retryDelayMax    = time.Second
 )
 
-// channel sends the stubs' calls to the current node, until one of them fails there.
+// A stream has ended if it misses two heartbeats. Other streams have none.
+var silenceMax = map[string]time.Duration{
+	"/cashe.v1.KV/Watch":     10 * time.Second,
+	"/cashe.v1.KV/Subscribe": 30 * time.Second,
+}
+
+// channel sends the stubs' calls.
 type channel struct {
-	options   Options
-	endpoints []string
-	conns     []*grpc.ClientConn
-	current   atomic.Uint32
-	isClosed  atomic.Bool
+	links
+	options Options
 }
 
 // Invoke tries the nodes in turn. All attempts have one idempotency key, so a write applies once.
@@ -63,33 +65,37 @@ func (c *channel) Invoke(
 			return err
 		}
 		var trailer metadata.MD
-		node := c.current.Load()
+		link := c.take()
 		attempt, cancel := context.WithTimeout(authorized, wait+patience)
 		withTrailer := append([]grpc.CallOption{grpc.Trailer(&trailer)}, options...)
-		err = c.conns[node].Invoke(attempt, method, request, response, withTrailer...)
+		err = link.Invoke(attempt, method, request, response, withTrailer...)
 		cancel()
 		if err == nil {
+			c.release(link)
 			return nil
-		} else if c.isClosed.Load() {
-			return ErrClosed
 		}
 		// A node's outcome describes only the attempt that it has seen.
 		mayHaveApplied := failure != nil && !failure.NotCommitted
 		failure = errorOf(err, trailer)
 		failure.NotCommitted = failure.NotCommitted && !mayHaveApplied
-		if !failure.Temporary {
+		if failure.Temporary {
+			c.leave(link, failure)
+		}
+		c.release(link)
+		if c.isClosed() {
+			return ErrClosed
+		} else if !failure.Temporary {
 			failure.cause = ctx.Err()
 			return failure
 		}
-		c.leave(node)
-		causes = append(causes, c.endpoints[node]+": "+failure.Message)
-		if len(causes) > len(c.conns) {
+		causes = append(causes, c.endpoints[link.node]+": "+failure.Message)
+		if len(causes) > len(c.endpoints) {
 			causes = causes[1:]
 		}
 		if failure.Code == codes.DeadlineExceeded && patience < timeoutMax {
 			patience *= 2
 		}
-		if failures%len(c.conns) == 0 {
+		if failures%len(c.endpoints) == 0 {
 			sleep(ctx, delay)
 			delay = shorter(2*delay, retryDelayMax)
 		}
@@ -108,49 +114,71 @@ func (c *channel) NewStream(
 	if err != nil {
 		return nil, err
 	}
-	s := &stream{channel: c, node: c.current.Load(), ctx: ctx}
-	if s.ClientStream, err = c.conns[s.node].NewStream(ctx, desc, method, options...); err != nil {
-		return nil, s.failed(err, nil)
+	s := &stream{channel: c, link: c.take(), ctx: ctx, silenceMax: silenceMax[method]}
+	ctx, s.cancel = context.WithCancel(ctx)
+	if s.ClientStream, err = s.link.NewStream(ctx, desc, method, options...); err != nil {
+		err = s.failed(errorOf(err, nil))
+		s.end()
+		return nil, err
 	}
+	go func() {
+		<-ctx.Done()
+		s.end()
+	}()
 	return s, nil
-}
-
-// leave moves on to the next node, unless a concurrent call has already done so.
-func (c *channel) leave(node uint32) {
-	c.current.CompareAndSwap(node, (node+1)%uint32(len(c.conns)))
-}
-
-func (c *channel) close() {
-	c.isClosed.Store(true)
-	for _, conn := range c.conns {
-		// It fails only if the connection is already closed.
-		_ = conn.Close()
-	}
 }
 
 type stream struct {
 	grpc.ClientStream
-	channel *channel
-	node    uint32
-	ctx     context.Context
+	channel    *channel
+	link       *link
+	ctx        context.Context
+	cancel     context.CancelFunc
+	silenceMax time.Duration
 }
 
 func (s *stream) RecvMsg(message any) error {
-	err := s.ClientStream.RecvMsg(message)
-	if err == nil || err == io.EOF {
-		return err
+	if s.silenceMax == 0 {
+		return s.receive(message)
 	}
-	return s.failed(err, s.Trailer())
+	silence := make(chan error, 1)
+	timer := time.AfterFunc(s.silenceMax, func() {
+		silence <- s.failed(&Error{
+			Code: codes.DeadlineExceeded, Message: "the node's heartbeats have stopped", Temporary: true,
+		})
+		s.cancel()
+	})
+	err := s.receive(message)
+	if !timer.Stop() {
+		return <-silence
+	}
+	return err
 }
 
-func (s *stream) failed(err error, trailer metadata.MD) error {
-	if s.channel.isClosed.Load() {
+func (s *stream) receive(message any) error {
+	err := s.ClientStream.RecvMsg(message)
+	if err == nil {
+		return nil
+	}
+	defer s.cancel()
+	if err == io.EOF {
+		return err
+	}
+	return s.failed(errorOf(err, s.Trailer()))
+}
+
+func (s *stream) end() {
+	s.cancel()
+	s.channel.release(s.link)
+}
+
+func (s *stream) failed(failure *Error) error {
+	if s.channel.isClosed() {
 		return ErrClosed
 	}
-	failure := errorOf(err, trailer)
 	failure.cause = s.ctx.Err()
 	if failure.Temporary || failure.Code == codes.ResourceExhausted {
-		s.channel.leave(s.node)
+		s.channel.leave(s.link, failure)
 	}
 	return failure
 }

@@ -78,9 +78,9 @@ func Connect(ctx context.Context, url string, options Options) (*Client, error) 
 	if options.OnError == nil {
 		options.OnError = func(err error) { log.Print(err) }
 	}
-	c := &channel{options: options, endpoints: target.endpoints}
+	c := &channel{options: options, links: links{endpoints: target.endpoints}}
 	// Spreads the clients over the nodes.
-	c.current.Store(uint32(time.Now().UnixMicro() % int64(len(c.endpoints))))
+	c.current = int(time.Now().UnixMicro() % int64(len(c.endpoints)))
 	if err := c.open(ctx, target.isTLS); err != nil {
 		c.close()
 		return nil, err
@@ -123,13 +123,15 @@ func (c *Client) report(key, problem string, err error) {
 func (c *channel) open(ctx context.Context, isTLS bool) error {
 	reconnect := backoff.DefaultConfig
 	reconnect.MaxDelay = 2 * time.Second
-	for _, endpoint := range c.endpoints {
+	c.newest, c.unended = make([]*link, len(c.endpoints)), map[*link]bool{}
+	for node, endpoint := range c.endpoints {
 		host, _, _ := net.SplitHostPort(endpoint)
 		transport, err := c.options.transport(isTLS, host)
 		if err != nil {
 			return err
 		}
-		conn, err := grpc.Dial("dns:///"+endpoint, transport,
+		c.dialOptions = append(c.dialOptions, []grpc.DialOption{
+			transport,
 			grpc.WithNoProxy(),
 			grpc.WithDisableServiceConfig(),
 			// One name can stand for all nodes.
@@ -140,11 +142,11 @@ func (c *channel) open(ctx context.Context, isTLS bool) error {
 			// Without pings, a stream would stay with a hung node.
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{
 				Time: 10 * time.Second, Timeout: 5 * time.Second, PermitWithoutStream: true,
-			}))
-		if err != nil {
-			return fmt.Errorf("cashe: %s: %w", endpoint, err)
+			}),
+		})
+		if err := c.dial(node); err != nil {
+			return err
 		}
-		c.conns = append(c.conns, conn)
 	}
 	// Any response shows that the address and the certificates are right.
 	ctx, cancel := context.WithTimeout(ctx, connectTime)

@@ -8,7 +8,7 @@ from typing import Any
 from google.protobuf.message import Message
 
 from ._errors import CasheError, closed_error
-from ._nodes import Metadata, Nodes
+from ._nodes import Link, Metadata, Nodes
 
 TIMEOUT_SECONDS_DEFAULT = 30.0
 # The cluster keeps an idempotency key for two minutes, so a later attempt could apply again.
@@ -36,20 +36,18 @@ class Attempts:
         if "idempotency-key" not in given:
             headers |= {"idempotency-key": uuid.uuid4().hex, "cashe-unique-key": "true"}
         self._metadata = [*metadata, *(one for one in headers.items() if one[0] not in given)]
-        self._node = 0
         self._failures = 0
         self._delay = RETRY_SECONDS_MIN
         self._causes: dict[str, str] = {}
         self._may_have_applied = False
 
-    def next(self) -> tuple[Any, dict[str, Any]]:
-        """Returns the channel for the next attempt, and the options of its call."""
+    def next(self) -> tuple[Link, dict[str, Any]]:
+        """Takes the link for the next attempt, and the options of its call."""
         metadata = self._nodes.metadata(self._metadata)
-        self._node = self._nodes.current
         timeout = min(self._wait + self._patience, self._deadline - time.monotonic())
-        return self._nodes.channels[self._node], {"timeout": timeout, "metadata": metadata}
+        return self._nodes.take(), {"timeout": timeout, "metadata": metadata}
 
-    def delay_after(self, error: CasheError) -> float:
+    def delay_after(self, link: Link, error: CasheError) -> float:
         """Returns the seconds until the next attempt, or raises the call's error."""
         if self._nodes.is_closed:
             raise closed_error() from None
@@ -59,8 +57,8 @@ class Attempts:
             error.outcome = "unknown"
         if not error.temporary:
             raise error from None
-        self._nodes.leave(self._node)
-        self._causes[self._nodes.endpoints[self._node]] = str(error)
+        self._nodes.leave(link, error)
+        self._causes[self._nodes.endpoints[link.node]] = str(error)
         if error.code == "DEADLINE_EXCEEDED":
             self._patience *= 2
         self._failures += 1

@@ -3,7 +3,7 @@
 import asyncio
 import time
 from collections.abc import AsyncGenerator, Generator
-from contextlib import suppress
+from contextlib import AsyncExitStack, ExitStack, suppress
 from typing import TypeVar
 
 import grpc
@@ -12,7 +12,8 @@ from google.protobuf.message import Message
 
 from ._attempts import Attempts
 from ._errors import CasheError, closed_error, error_of
-from ._nodes import Metadata, Nodes
+from ._nodes import Link, Metadata, Nodes
+from ._silence import Silence
 
 Response = TypeVar("Response", bound=Message)
 
@@ -36,20 +37,30 @@ class Channel:
         attempts = Attempts(self._nodes, path, request, timeout, metadata)
         data = request.SerializeToString()
         while True:
-            channel, options = attempts.next()
+            link, options = attempts.next()
             try:
-                return kind.FromString(channel.unary_unary(path)(data, **options))
+                return kind.FromString(link.channel.unary_unary(path)(data, **options))
             except grpc.RpcError as failure:
-                self.pause(attempts.delay_after(error_of(failure)))
+                delay = attempts.delay_after(link, error_of(failure))
+            finally:
+                self._release(link)
+            self.pause(delay)
+
+    def _release(self, link: Link) -> None:
+        if self._nodes.release(link):
+            link.channel.close()
 
     def pause(self, seconds: float) -> None:
         """Waits between attempts. grpcio reconnects promptly only while some call is pending."""
         end = time.monotonic() + seconds
         if seconds > 0:
-            # A closed channel raises ValueError.
-            with suppress(grpc.RpcError, ValueError):
-                probe = self._nodes.channels[self._nodes.current].unary_unary(PROBE[0])
-                probe(b"", timeout=seconds, wait_for_ready=True)
+            link = self._nodes.take()
+            try:
+                # A closed channel raises ValueError.
+                with suppress(grpc.RpcError, ValueError):
+                    link.channel.unary_unary(PROBE[0])(b"", timeout=seconds, wait_for_ready=True)
+            finally:
+                self._release(link)
             time.sleep(max(0, end - time.monotonic()))
 
     def stream(
@@ -60,17 +71,24 @@ class Channel:
         timeout: float | None,
         metadata: Metadata,
     ) -> Generator[Response, None, None]:
-        node, metadata = self._nodes.current, self._nodes.metadata(metadata)
-        method = self._nodes.channels[node].unary_stream(path)
-        call = method(request.SerializeToString(), timeout=timeout, metadata=metadata)
-        try:
-            for data in call:
-                yield kind.FromString(data)
-                self._nodes.check()
-        except grpc.RpcError as failure:
-            raise _stream_error(self._nodes, node, failure) from None
-        finally:
-            call.cancel()
+        data, metadata = request.SerializeToString(), self._nodes.metadata(metadata)
+        with ExitStack() as cleanup:
+            link = self._nodes.take()
+            cleanup.callback(self._release, link)
+            call = link.channel.unary_stream(path)(data, timeout=timeout, metadata=metadata)
+            cleanup.callback(call.cancel)
+            silence = Silence(path, call)
+            cleanup.callback(silence.stop)
+            silence.start_thread()
+            try:
+                for data in call:
+                    silence.note_response()
+                    yield kind.FromString(data)
+                    self._nodes.check()
+                    silence.is_waiting = True
+            except grpc.RpcError as failure:
+                error = _silence_error() if silence.has_cancelled else error_of(failure)
+                raise _stream_error(self._nodes, link, error) from None
 
 
 class AsyncChannel:
@@ -79,12 +97,16 @@ class AsyncChannel:
         self._streams: set[grpc.aio.Call] = set()
 
     async def close(self) -> None:
-        self._nodes.is_closed = True
+        channels = self._nodes.close()
         # Closing an asyncio channel ends only its unary calls.
         for call in self._streams.copy():
             call.cancel()
-        for channel in self._nodes.channels:
+        for channel in channels:
             await channel.close()
+
+    async def _release(self, link: Link) -> None:
+        if self._nodes.release(link):
+            await link.channel.close()
 
     async def call(
         self,
@@ -97,15 +119,18 @@ class AsyncChannel:
         attempts = Attempts(self._nodes, path, request, timeout, metadata)
         data = request.SerializeToString()
         while True:
-            channel, options = attempts.next()
+            link, options = attempts.next()
             try:
-                return kind.FromString(await channel.unary_unary(path)(data, **options))
+                return kind.FromString(await link.channel.unary_unary(path)(data, **options))
             except grpc.RpcError as failure:
-                await asyncio.sleep(attempts.delay_after(error_of(failure)))
+                delay = attempts.delay_after(link, error_of(failure))
             except asyncio.CancelledError:
                 # Closing a channel cancels its calls, although nobody has cancelled their tasks.
                 self._nodes.check()
                 raise
+            finally:
+                await self._release(link)
+            await asyncio.sleep(delay)
 
     async def stream(
         self,
@@ -115,27 +140,38 @@ class AsyncChannel:
         timeout: float | None,
         metadata: Metadata,
     ) -> AsyncGenerator[Response, None]:
-        node, metadata = self._nodes.current, self._nodes.metadata(metadata)
-        method = self._nodes.channels[node].unary_stream(path)
-        call = method(request.SerializeToString(), timeout=timeout, metadata=metadata)
-        self._streams.add(call)
-        try:
-            async for data in call:
-                yield kind.FromString(data)
-        except grpc.RpcError as failure:
-            raise _stream_error(self._nodes, node, failure) from None
-        except asyncio.CancelledError:
-            self._nodes.check()
-            raise
-        finally:
-            self._streams.discard(call)
-            call.cancel()
+        data, metadata = request.SerializeToString(), self._nodes.metadata(metadata)
+        async with AsyncExitStack() as cleanup:
+            link = self._nodes.take()
+            cleanup.push_async_callback(self._release, link)
+            call = link.channel.unary_stream(path)(data, timeout=timeout, metadata=metadata)
+            cleanup.callback(call.cancel)
+            self._streams.add(call)
+            cleanup.callback(self._streams.discard, call)
+            silence = Silence(path, call)
+            cleanup.callback(silence.stop)
+            silence.start_timer()
+            try:
+                async for data in call:
+                    silence.note_response()
+                    yield kind.FromString(data)
+                    silence.is_waiting = True
+            except grpc.RpcError as failure:
+                raise _stream_error(self._nodes, link, error_of(failure)) from None
+            except asyncio.CancelledError:
+                if silence.has_cancelled:
+                    raise _stream_error(self._nodes, link, _silence_error()) from None
+                self._nodes.check()
+                raise
 
 
-def _stream_error(nodes: Nodes, node: int, failure: grpc.RpcError) -> CasheError:
+def _silence_error() -> CasheError:
+    return CasheError("the node's heartbeats have stopped", "DEADLINE_EXCEEDED", temporary=True)
+
+
+def _stream_error(nodes: Nodes, link: Link, error: CasheError) -> CasheError:
     if nodes.is_closed:
         return closed_error()
-    error = error_of(failure)
     if error.temporary or error.code == "RESOURCE_EXHAUSTED":
-        nodes.leave(node)
+        nodes.leave(link, error)
     return error

@@ -134,8 +134,7 @@ class Client(Services):
         self._is_closing = True
         for lock in self._open_locks.copy():
             lock._close()
-        self._nodes.is_closed = True
-        for channel in self._nodes.channels:
+        for channel in self._nodes.close():
             channel.close()
 
     def __enter__(self) -> "Client":

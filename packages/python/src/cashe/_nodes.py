@@ -3,7 +3,10 @@
 import os
 import random
 import re
+import threading
+import time
 from collections.abc import Sequence
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, TypedDict
 
@@ -18,6 +21,8 @@ File = str | os.PathLike[str]
 _CHANNEL_OPTIONS = [
     # One name can stand for all nodes.
     ("grpc.lb_policy_name", "round_robin"),
+    # Otherwise a new channel would share the connection of the one that it replaces.
+    ("grpc.use_local_subchannel_pool", 1),
     ("grpc.enable_http_proxy", 0),
     ("grpc.max_receive_message_length", -1),
     ("grpc.max_reconnect_backoff_ms", 2_000),
@@ -28,6 +33,9 @@ _CHANNEL_OPTIONS = [
     ("grpc.http2.max_pings_without_data", 0),
     ("grpc.http2.ping_timeout_ms", 5_000),
 ]
+
+# A younger link is not replaced, so that an outage causes no flood of handshakes.
+LINK_SECONDS_MIN = 1.0
 
 # The process in which this package has started grpcio's threads.
 _grpc_pid: int | None = None
@@ -61,6 +69,16 @@ def _reject_fork() -> None:
         )
 
 
+@dataclass(eq=False)
+class Link:
+    """A channel to one endpoint. Once replaced, it stays open until its last call ends."""
+
+    node: int
+    channel: Any
+    opened: float = field(default_factory=time.monotonic)
+    calls: int = 0
+
+
 class Nodes:
     """Calls go to the current node, until one of them fails there."""
 
@@ -84,18 +102,50 @@ class Nodes:
         self._is_tls = credentials is not None
         # Reports a bad token before anything is sent.
         self.metadata(())
-        self.current = random.randrange(len(self.endpoints))
+        self._current = random.randrange(len(self.endpoints))
 
         _grpc_pid = os.getpid()
         settings = list(_CHANNEL_OPTIONS)
         if name := options.get("server_name"):
             settings.append(("grpc.ssl_target_name_override", name))
-        self.channels: list[Any] = [
-            api.insecure_channel(f"dns:///{endpoint}", settings)
-            if credentials is None
-            else api.secure_channel(f"dns:///{endpoint}", credentials, settings)
-            for endpoint in self.endpoints
-        ]
+        self._api, self._credentials, self._settings = api, credentials, settings
+        # Reentrant, because the garbage collector can end a stream at any time.
+        self._mutex = threading.RLock()
+        self._unended: set[Link] = set()
+        self._newest = [self._open(node) for node in range(len(self.endpoints))]
+
+    def _open(self, node: int) -> Link:
+        target = f"dns:///{self.endpoints[node]}"
+        if self._credentials is None:
+            link = Link(node, self._api.insecure_channel(target, self._settings))
+        else:
+            link = Link(node, self._api.secure_channel(target, self._credentials, self._settings))
+        self._unended.add(link)
+        return link
+
+    def take(self) -> Link:
+        """Returns the link for a call, which must release it."""
+        with self._mutex:
+            link = self._newest[self._current]
+            link.calls += 1
+            return link
+
+    def release(self, link: Link) -> bool:
+        """Returns whether the caller must close the link's channel."""
+        if is_forked():
+            return False
+        with self._mutex:
+            link.calls -= 1
+            if self.is_closed or link.calls > 0 or self._newest[link.node] is link:
+                return False
+            self._unended.remove(link)
+            return True
+
+    def close(self) -> list[Any]:
+        """Returns the channels that the caller must close."""
+        with self._mutex:
+            self.is_closed = True
+            return [link.channel for link in self._unended]
 
     def check(self) -> None:
         """Raises if the channels can no longer be used."""
@@ -119,10 +169,20 @@ class Nodes:
             advice = "if the nodes are up, check the CA and the names and CA of each certificate"
             error.args = (f"{error}; {advice}",)
 
-    def leave(self, node: int) -> None:
-        """Moves on to the next node, unless a concurrent call has already done so."""
-        if self.current == node:
-            self.current = (node + 1) % len(self.endpoints)
+    def leave(self, link: Link, error: CasheError) -> None:
+        """Moves on to the next endpoint, unless a concurrent call has already done so.
+
+        It also replaces a link to a silent or unavailable node, because a proxy ties each
+        connection to one node and answers the pings itself. Call it before `release`.
+        """
+        is_stuck = error.code == "DEADLINE_EXCEEDED" or error.code == "UNAVAILABLE" and error.reason
+        with self._mutex:
+            if self.is_closed or self._newest[link.node] is not link:
+                return
+            if self._current == link.node:
+                self._current = (link.node + 1) % len(self.endpoints)
+            if is_stuck and time.monotonic() - link.opened >= LINK_SECONDS_MIN:
+                self._newest[link.node] = self._open(link.node)
 
 
 def _tls_credentials(options: Options, is_tls: bool) -> Any:
