@@ -8,7 +8,9 @@ import { connection, KEYS } from './support/scripted-shards.js';
 
 const SCRIPT = ['EVALSHA', 'a'.repeat(40), '1'];
 
-beforeEach(() => void jest.useFakeTimers({ doNotFake: ['queueMicrotask', 'hrtime'] }));
+beforeEach(
+  () => void jest.useFakeTimers({ doNotFake: ['queueMicrotask', 'hrtime', 'setImmediate'] }),
+);
 afterEach(() => void jest.useRealTimers());
 
 const key = fc.constantFrom(...KEYS);

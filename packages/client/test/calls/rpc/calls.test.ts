@@ -107,7 +107,7 @@ it.each([
   expect(error).toMatchObject({ ...expected, outcome: 'notCommitted', key: '0' });
   expect([error, error.cause]).toEqual([expect.any(CasheGrpcError), expect.any(RpcError)]);
   // Programs may give CasheError a `reason` of their own.
-  expect(new CasheError('CLOSED', 'closed', error)).not.toHaveProperty('reason');
+  expect(new CasheError('CLOSED', 'closed', { outcome: 'unknown' })).not.toHaveProperty('reason');
 });
 
 it('waits out a quota that is only exceeded for now', async () => {

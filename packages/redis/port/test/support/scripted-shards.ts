@@ -113,7 +113,7 @@ export function connection({ replyRoom = Infinity, padding = 0 } = {}) {
   const respond = async (at, count = undefined) => {
     inFlight.splice(at % Math.max(1, inFlight.length), 1)[0]?.respond(count);
     // Lets the driver and the deferred sends run.
-    for (let turn = 0; turn < 20; turn++) await undefined;
+    await new Promise(setImmediate);
   };
   const drain = async () => {
     while (inFlight.length > 0) await respond(0);
