@@ -38,6 +38,8 @@ async function measure(
       await sleep((at / keyCount) * 3 * RENEWAL_MS);
       await registrars[at % CONNECTIONS]!.register(`service/${at}`);
     });
+    // After a failure, the other keys must not begin their renewals on closed connections.
+    await Promise.allSettled(registered);
     await Promise.all(registered);
     await sleep(TTL_MS / 2);
     const usedMicros = (): number =>
