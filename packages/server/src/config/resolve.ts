@@ -61,7 +61,10 @@ export function resolveOptions(sources: readonly Source[], around: Surroundings)
   if (wrong !== undefined) throw wrong;
   const memoryBytes = read.specified['node.memory_bytes'] ?? around.memoryBytes ?? Infinity;
   const options = nodeOptions(read.specified, { ...around, memoryBytes });
-  return { ...read, options: { ...options, layers: read.layers } };
+  const replicated = optionKeys.filter((key) => optionSpecs[key].replicated && read.layers[key]);
+  const layers = Object.fromEntries(replicated.map((key) => [key, read.layers[key]!]));
+  const safeguards = safeguardsOf(read.specified, read.layers);
+  return { ...read, options: { ...options, layers, safeguards } };
 }
 
 /** Returns all errors in individual values or, if there are none, all cross-option errors. */
@@ -100,7 +103,6 @@ function readSources(sources: readonly Source[]): Read {
       if (given === undefined) continue;
       errors.push(...assign(specified, key, given));
       winners.set(key, given);
-      if (!optionSpecs[key].replicated) continue;
       layers[key] = [{ from: given.from, value: specified[key] }, ...(layers[key] ?? [])];
     }
   }
@@ -187,7 +189,7 @@ function nameOf(key: OptionKey): string {
 function nodeOptions(
   specified: SpecifiedOptions,
   around: Surroundings,
-): Omit<NodeOptions, 'layers'> {
+): Omit<NodeOptions, 'layers' | 'safeguards'> {
   const member = ownEntry(specified);
   const id = withFallback(specified, 'node.id');
   const founders = specified['cluster.genesis']?.map(({ id, client, raft }) => ({
@@ -211,7 +213,6 @@ function nodeOptions(
     dataDir: specified['node.data_dir'] ?? `./data/${id}`,
     settings: givenSettings(specified),
     tls,
-    safeguards: safeguardsOf(specified),
     http: httpOptions(specified, tls),
     redis: {
       ...fieldsOf(specified, 'redis'),

@@ -1,5 +1,6 @@
 /** The options of a node whose absence admits more clients, so that none can get lost unnoticed. */
 import { type HostPort, isUnspecified } from '@cashe/frontend/address';
+import type { NodeOptions } from './options.js';
 import {
   addressKeys,
   entryKeys,
@@ -13,7 +14,11 @@ import type { OptionKey } from './schema.js';
 import { BUILT_IN_RULES, NO_LIST } from './sections/tls.js';
 import type { SpecifiedOptions } from './source.js';
 
-/** The keys of such options in one start. One that does not matter to it is in no list. */
+/**
+ * The keys of such options in one start. One that does not matter to it is in no list. A strict
+ * flag may hide a lax value in the file: `inUse` then also names that value, and so does `lacking`
+ * in a start that has nothing above it.
+ */
 export interface Safeguards {
   readonly inUse: readonly string[];
   readonly lacking: readonly string[];
@@ -114,6 +119,12 @@ export const safeguards: { readonly [Key in SafeguardKey]?: Safeguard } = {
     example: 'node/<name>=uri:spiffe://example.org/node/<name>',
     remedy: `To accept the built-in URIs, start once with --tls-identity=${BUILT_IN_RULES}`,
   },
+  'tls.client_auth': {
+    isStrict: (options) => options['tls.client_auth'] === 'require',
+    isMissed: () => false,
+    example: 'require',
+    remedy: 'To admit clients without a certificate, start once with tls.client_auth: none',
+  },
   'http.client_auth': portMode('http.client_auth', servesRest),
   'redis.client_auth': portMode('redis.client_auth', servesRedis),
   'listen.host': {
@@ -167,22 +178,30 @@ function isSet(options: SpecifiedOptions, key: SafeguardKey): boolean {
   return options[option] !== undefined && (!lacksHost || key === 'http.metrics');
 }
 
-export function safeguardsOf(options: SpecifiedOptions): Safeguards {
+const SOURCE = ' from ';
+const keyOf = (entry: string): string => entry.split(SOURCE)[0]!;
+
+export function safeguardsOf(options: SpecifiedOptions, layers: NodeOptions['layers']): Safeguards {
   const where = (holds: (one: Safeguard, isGiven: boolean) => boolean | undefined): string[] =>
     safeguardKeys.filter((key) => holds(safeguards[key] as Safeguard, isSet(options, key)));
+  const valuesOf = (key: string): string[] =>
+    (layers[key] ?? []).map(({ from, value }) => `${key}${SOURCE}${from} ${JSON.stringify(value)}`);
+  const inUse = where((one, isGiven) => isGiven && one.isStrict(options));
+  const lacking = where((one, isGiven) => !isGiven && one.isMissed(options));
+  const givenUp = where((one, isGiven) =>
+    isGiven ? isOpen(options) && !one.isStrict(options) : one.isWaived?.(options),
+  );
   return {
-    inUse: where((one, isGiven) => isGiven && one.isStrict(options)),
-    lacking: where((one, isGiven) => !isGiven && one.isMissed(options)),
-    givenUp: where((one, isGiven) =>
-      isGiven ? isOpen(options) && !one.isStrict(options) : one.isWaived?.(options),
-    ),
+    inUse: [...inUse, ...inUse.flatMap((key) => valuesOf(key).slice(1))],
+    lacking: [...lacking, ...givenUp.flatMap((key) => valuesOf(key).slice(0, 1))],
+    givenUp,
   };
 }
 
 /** A safeguard stays recorded, even while its port is off, until a start gives it up on purpose. */
 export function safeguardsAfter(recorded: readonly string[], start: Safeguards): string[] {
-  const kept = recorded.filter((key) => !start.givenUp.includes(key));
-  return [...new Set([...kept, ...start.inUse])];
+  const decided = [...start.givenUp, ...start.inUse];
+  return [...recorded.filter((entry) => !decided.includes(keyOf(entry))), ...start.inUse].sort();
 }
 
 /** Returns an error if this start lacks recorded safeguards. */
@@ -190,7 +209,15 @@ export function lostSafeguardError(
   recorded: readonly string[],
   { lacking }: Safeguards,
 ): string | undefined {
-  const lost = safeguardKeys.filter((key) => lacking.includes(key) && recorded.includes(key));
+  const missed = lacking.filter((entry) => recorded.includes(entry));
+  const uncovered = missed.filter((entry) => entry.includes(SOURCE)).map(keyOf);
+  if (uncovered.length > 0) {
+    return (
+      `an earlier start overrode ${uncovered.join(', ')}, and this node would admit more clients ` +
+      'without that override: give it again, or start once with the present value in its place'
+    );
+  }
+  const lost = safeguardKeys.filter((key) => missed.includes(key));
   if (lost.length === 0) return undefined;
   const names = lost.map((key) => `${key} (such as ${safeguards[key]?.example})`);
   const remedies = new Set(lost.map((key) => safeguards[key]?.remedy));

@@ -193,8 +193,12 @@ describe('any file of valid options', () => {
         const merged = [parseConfig(JSON.stringify(fileOf(both)), 'both.json')];
         const outcome = (list: typeof sources): unknown => {
           try {
-            // Only the layers tell which source gave a value.
-            return { ...resolveOptions(list, { terminal: false }).options, layers: {} };
+            // Only the layers, and the safeguards' copies of them, tell which source gave a value.
+            const { safeguards, ...options } = resolveOptions(list, { terminal: false }).options;
+            const keys = Object.values(safeguards).map((entries) =>
+              entries.filter((entry) => !entry.includes(' from ')),
+            );
+            return { ...options, layers: keys };
           } catch (error) {
             // The combination may violate a cross-option rule. Both must then fail the same way.
             return (error as Error).message.replace(/^[^ ]+ /, '');

@@ -73,12 +73,14 @@ it('lets a start lack a port with its client_auth, and still expects it afterwar
   );
 });
 
-function resolved(values: object) {
-  const given = Object.entries(values).map(([key, value]) => [
-    key,
-    { key, value, from: 'file', place: () => ({}) },
-  ]);
-  return resolveOptions([new Map(given)], { terminal: false }).options;
+/** `flags` override the other values, which are those of the file. */
+function resolved({ flags = {}, ...values }: { flags?: object }) {
+  const sourceOf = (from: string, all: object) =>
+    new Map(
+      Object.entries(all).map(([key, value]) => [key, { key, value, from, place: () => ({}) }]),
+    );
+  const sources = [sourceOf('flag', flags), sourceOf('file', values)];
+  return resolveOptions(sources, { terminal: false }).options;
 }
 
 /** The error of the last of several starts. */
@@ -120,6 +122,21 @@ it.each([
   }
 });
 
+it.each([
+  ['listen.host', '127.0.0.1', '0.0.0.0'],
+  ['redis.listen', '127.0.0.1:5', '0.0.0.0:5'],
+  ['tls.client_auth', 'require', 'none'],
+  ['tls.crl', crl, 'none'],
+])("refuses the loss of a flag that hid the file's lax %s", (key, strict, lax) => {
+  const file = { 'tls.cert': tls.cert, 'tls.key': tls.key, 'tls.ca': tls.ca, [key]: lax };
+  const overridden = { ...file, flags: { [key]: strict } };
+  expect(refusalOf(overridden, overridden)).toBeUndefined();
+  expect(refusalOf(overridden, file)).toContain(`overrode ${key},`);
+  expect(refusalOf(overridden, { ...file, flags: { [key]: lax } }, file)).toBeUndefined();
+  // Edits of the file are on purpose.
+  expect(refusalOf(overridden, { ...file, [key]: strict }, file)).toBeUndefined();
+});
+
 it('accepts the loss of an address if no port opens further, and a first start with TLS', () => {
   const open = { 'listen.insecure': true };
   const host = { 'listen.host': '10.0.0.1' };
@@ -139,7 +156,7 @@ it('serves the metrics on the REST port if they have its address', () => {
 const harmless = {
   'the start fails': 'tls.key tls.ca node.id',
   'the node then has other data': 'node.data_dir',
-  'the default is the strictest value': `tls.client_auth listen.insecure http.compat
+  'the default is the strictest value': `listen.insecure http.compat
     http.trusted_origins node.rejoin cluster.keep_cluster`,
   'only what is logged changes': `access.audit access.audit_file logging.level logging.json
     logging.file logging.error_file logging.file_bytes_max logging.files_max`,
