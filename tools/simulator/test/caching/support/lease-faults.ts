@@ -64,14 +64,24 @@ const transferAll: Fault = (deployment, random) => {
   }
 };
 
-/** Once the first slots are being copied, a holder stops hearing from their shard. */
+/**
+ * A holder stops hearing from a shard once the first slots of a split, or the last of a merge, are
+ * being copied. After a merge, the invalidations begin only when those slots have had time to move.
+ */
 const splitOrMerge: Fault = async (deployment, random) => {
+  const { groups } = deployment.simulation;
+  const isMerge = groups.withKeys.length > 1;
+  const slotsOf = (group: number) => deployment.leaderOf(group)?.replicaOf(group)?.store.slots;
+  const source = (): number | undefined => {
+    const taking = groups.all.map(({ group }) => slotsOf(group)?.state.taking).find(Boolean);
+    if (taking === undefined) return undefined;
+    const isLast = slotsOf(taking.group)?.count === taking.end - taking.first;
+    return isLast || !isMerge ? taking.group : undefined;
+  };
   reshard(deployment.scenario, random, 2);
-  const stateOf = ({ group }: { group: number }) =>
-    deployment.leaderOf(group)?.replicaOf(group)?.store.slots.state.taking;
-  const taking = () => deployment.simulation.groups.all.map(stateOf).find(Boolean);
-  for (let left = 200; left > 0 && !taking(); left--) await deployment.sleep(5);
-  void delay(deployment, random, taking()?.group);
+  for (let left = 1_000; left > 0 && source() === undefined; left--) await deployment.sleep(5);
+  void delay(deployment, random, source());
+  if (isMerge) await deployment.sleep(200);
 };
 
 /** Each of these resolves when the fault has begun. */

@@ -5,6 +5,8 @@ import type { Deployment } from './deployment.js';
 import type { Instance } from './instance.js';
 
 const ROW_COUNT = 2;
+/** Some of these pages are in the last slots that leave a shard. */
+const TITLES = Array.from({ length: 24 }, (_, at) => `title ${at}`);
 const LEASED = { near: { lease: true } };
 /** A lease on a slow clock, counted on the simulation's. */
 export const LEASE_MS_MAX: number = 1.05 * LEASE_WAIT_MS;
@@ -67,6 +69,9 @@ export class LeasedSite {
         ),
         ...this.#stored.map((_, id) =>
           repeat(instance, 60, () => this.#readPage(instance, id, instance.name)),
+        ),
+        ...TITLES.map((title, at) =>
+          repeat(instance, 300, () => this.#readPage(instance, at % ROW_COUNT, title)),
         ),
         repeat(instance, 200, () => this.#readNote(instance, own)),
         repeat(instance, 1_500, () => this.update(instance)),
