@@ -1,5 +1,6 @@
 /** The adapter for Koa, and so for Strapi. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Http2ServerRequest, Http2ServerResponse } from 'node:http2';
 import { rule } from '@cashe/engine/api';
 import type { Untyped } from '../../calls/type-helpers.js';
 import type { ClientSource } from '../options.js';
@@ -13,8 +14,8 @@ import { ResponseCache } from './response-cache.js';
 
 /** The part of Koa's context that the cache uses. */
 export interface KoaContext {
-  readonly req: IncomingMessage;
-  readonly res: ServerResponse;
+  readonly req: IncomingMessage | Http2ServerRequest;
+  readonly res: ServerResponse | Http2ServerResponse;
   readonly request?: object;
   readonly response?: object;
   readonly state?: object;
@@ -49,7 +50,9 @@ export function koaCache<Context extends KoaContext = Untyped>(
   });
   markRequests();
   const middleware = (context: KoaContext, next: () => Promise<unknown>): Promise<unknown> => {
-    const { originalUrl, req, res } = context;
+    // The messages of HTTP/2 have all that the cache uses of these.
+    const [req, res] = [context.req as IncomingMessage, context.res as ServerResponse];
+    const { originalUrl } = context;
     const paths = [originalUrl, req.url!] as const;
     if (!cache.paths.covers(...paths)) return next();
     return cache.serve<unknown>(context as Context, {
