@@ -4,7 +4,8 @@ import fc from 'fast-check';
 import type { KeyvWithWrap } from '../../src/index.js';
 
 const KEYS = ['a', 'b', 'c'];
-const KINDS = 'get has set set setMany delete deleteMany clear iterate load load finish finish';
+const KINDS =
+  'get has set set setMany delete deleteMany clear iterate load load finish finish reload';
 
 interface Load {
   readonly value: number;
@@ -56,6 +57,10 @@ export async function expectLikeMap(
   }
 
   async function run(kind: string, keyv: KeyvWithWrap, key: string, value: number): Promise<void> {
+    // Few other loads begin with a miss and end before the next write.
+    if (kind === 'reload') {
+      for (const step of ['finish', 'delete', 'load', 'finish']) await run(step, keyv, key, value);
+    }
     const others = KEYS.filter((other) => other !== key);
     if (kind === 'get') expect(await keyv.get(key)).toBe(map.get(key));
     if (kind === 'has') expect(await keyv.has(key)).toBe(map.has(key));
