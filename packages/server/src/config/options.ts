@@ -9,6 +9,7 @@ import type { ClientAuth } from '../net/tls-acceptor.js';
 import type { TrafficLimits } from '../net/traffic-guard.js';
 import type { Fields } from './fields.js';
 import type { Safeguards } from './safeguards.js';
+import type { Layers } from './source.js';
 
 export type { AuditLevel } from './sections/access.js';
 export type { Founder } from './sections/cluster.js';
@@ -79,8 +80,8 @@ export interface NodeOptions extends Fields<'node' | 'listen' | 'cluster' | 'acc
   readonly access: AccessPolicy;
   /** If `access` is not open, its lists that are empty only because no option gives them. */
   readonly omittedAccess: readonly PolicyList[];
-  /** By the key of each given replicated option, its sources. The first one takes precedence. */
-  readonly layers: Readonly<Record<string, readonly Layer[]>>;
+  /** The sources of each given replicated option. */
+  readonly layers: Layers;
   readonly tls: TlsOptions | undefined;
   readonly safeguards: Safeguards;
   readonly http: HttpOptions;
@@ -124,10 +125,4 @@ export interface RunningNode {
   readonly isSharded?: boolean;
   /** Resolves when the node has shut down for any reason. Never rejects. */
   readonly closed: Promise<ExitReason>;
-}
-
-/** The value that one source, such as the file, gives an option. */
-interface Layer {
-  readonly from: string;
-  readonly value: unknown;
 }

@@ -30,7 +30,7 @@ import {
 import { safeguardsOf } from './safeguards.js';
 import { type OptionKey, type OptionValues, optionKeys, optionSpecs } from './schema.js';
 import { BUILT_IN_RULES, NO_LIST } from './sections/tls.js';
-import type { Given, Source, SpecifiedOptions } from './source.js';
+import type { Given, Layers, Source, SpecifiedOptions } from './source.js';
 
 interface Surroundings {
   /** True if the log goes to a terminal. */
@@ -88,14 +88,14 @@ interface Read {
   readonly specified: SpecifiedOptions;
   readonly origins: ReadonlyMap<OptionKey, Origin>;
   readonly winners: ReadonlyMap<OptionKey, Given>;
-  readonly layers: NodeOptions['layers'];
+  readonly layers: Layers;
   readonly errors: ConfigError[];
 }
 
 function readSources(sources: readonly Source[]): Read {
   const specified: SpecifiedOptions = {};
   const winners = new Map<OptionKey, Given>();
-  const layers: Record<string, NodeOptions['layers'][string]> = {};
+  const layers: Record<string, Layers[string]> = {};
   const errors: ConfigError[] = [];
   for (const key of optionKeys) {
     for (const source of sources.toReversed()) {

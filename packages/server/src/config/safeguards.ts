@@ -1,6 +1,5 @@
 /** The options of a node whose absence admits more clients, so that none can get lost unnoticed. */
 import { type HostPort, isUnspecified } from '@cashe/frontend/address';
-import type { NodeOptions } from './options.js';
 import {
   addressKeys,
   entryKeys,
@@ -12,7 +11,7 @@ import {
 } from './rules.js';
 import type { OptionKey } from './schema.js';
 import { BUILT_IN_RULES, NO_LIST } from './sections/tls.js';
-import type { SpecifiedOptions } from './source.js';
+import type { Layers, SpecifiedOptions } from './source.js';
 
 /**
  * The keys of such options in one start. One that does not matter to it is in no list. A strict
@@ -181,7 +180,7 @@ function isSet(options: SpecifiedOptions, key: SafeguardKey): boolean {
 const SOURCE = ' from ';
 const keyOf = (entry: string): string => entry.split(SOURCE)[0]!;
 
-export function safeguardsOf(options: SpecifiedOptions, layers: NodeOptions['layers']): Safeguards {
+export function safeguardsOf(options: SpecifiedOptions, layers: Layers): Safeguards {
   const where = (holds: (one: Safeguard, isGiven: boolean) => boolean | undefined): string[] =>
     safeguardKeys.filter((key) => holds(safeguards[key] as Safeguard, isSet(options, key)));
   const valuesOf = (key: string): string[] =>

@@ -23,6 +23,15 @@ export type Source = ReadonlyMap<string, Given>;
 /** The explicitly configured options, each validated by its own schema. */
 export type SpecifiedOptions = { [K in OptionKey]?: OptionValues[K] };
 
+/** The value that one source, such as the file, gives an option. */
+interface Layer {
+  readonly from: string;
+  readonly value: unknown;
+}
+
+/** By the key of an option, its sources. The first one takes precedence. */
+export type Layers = Readonly<Record<string, readonly Layer[]>>;
+
 /** Applies the alias's conversion, if any, before the value is validated. */
 export function readAs({ alias }: OptionName, value: unknown): unknown {
   return alias?.read === undefined ? value : alias.read(value);
