@@ -41,9 +41,11 @@ export interface TransportLimits extends ConnectionLimits {
   readonly connectionIdleMs: number;
   /** How often a node has a peer open a new connection to it, as a check. */
   readonly dialBackMs: number;
+  /**
+   * How long an incoming vote request waits for the local replica's decision. A later vote is lost,
+   * so this is far above the time that a slow disk needs to store it.
+   */
   readonly voteTimeoutMs: number;
-  /** How long an incoming vote request waits for the local replica's decision. */
-  readonly voteAnswerTimeoutMs: number;
   readonly pendingVotesMax: number;
   readonly snapshotChunkBytesMax: number;
   readonly snapshotWriteAheadChunksMax: number;
@@ -86,8 +88,7 @@ export const defaultTransportLimits: TransportLimits = {
   callsPerConnectionMax: 1024,
   connectionIdleMs: 300_000,
   dialBackMs: 3000,
-  voteTimeoutMs: 5000,
-  voteAnswerTimeoutMs: 5000,
+  voteTimeoutMs: 30_000,
   pendingVotesMax: 1024,
   snapshotChunkBytesMax: 256 * KIB,
   snapshotWriteAheadChunksMax: 4,

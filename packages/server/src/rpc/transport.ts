@@ -465,12 +465,11 @@ export class PeerTransport implements Transport {
       return;
     }
     const hello = this.#hellos.hello(node.peer.nodeId);
-    const { voteTimeoutMs } = this.#options.limits;
     if (message.kind === 'timeoutNowRequest') {
-      timeoutNow(client, hello, group, message, voteTimeoutMs);
+      timeoutNow(client, hello, group, message, this.#options.limits.keepaliveTimeoutMs);
       return;
     }
-    requestVote(client, hello, group, message, voteTimeoutMs, (groupId, reply) => {
+    requestVote(client, hello, group, message, (groupId, reply) => {
       this.#handler()?.onMessage(groupId, reply);
     });
   }

@@ -27,20 +27,22 @@ import { callUnary, serveUnary, type UnaryHandler } from './service.js';
 
 type OnMessage = (group: number, message: Message) => void;
 
-/** Requests a vote, and passes the response to `onMessage` if it arrives in time. */
+/**
+ * Requests a vote, and passes the response to `onMessage`. The call has no deadline, because a slow
+ * vote still counts. The voter ends it, or the keepalive does if the voter hangs.
+ */
 export function requestVote(
   client: Client,
   hello: PeerHello,
   group: number,
   request: RequestVoteRequest,
-  timeoutMs: number,
   onMessage: OnMessage,
 ): void {
   const { from, to, term, preVote, lastLogIndex, lastLogTerm, leadershipTransfer } = request;
   const head = { hello, group, from, to, term, heldIndex: request.heldIndex };
   const wire = { ...head, preVote, lastLogIndex, lastLogTerm, leadershipTransfer };
   const bytes = asBuffer(VoteRequest.encode(wire).finish());
-  callUnary(client, 'requestVote', bytes, timeoutMs, (error, reply) => {
+  callUnary(client, 'requestVote', bytes, Number.POSITIVE_INFINITY, (error, reply) => {
     if (error !== null || reply === undefined) return; // Raft retries lost vote requests.
     const message = readVoteResponse(request, reply);
     if (message !== undefined) onMessage(group, message);
@@ -123,7 +125,7 @@ export class VoteServer {
       }
       const late = { code: status.DEADLINE_EXCEEDED, details: 'the replica did not respond' };
       const { limits, scheduler } = this.#options;
-      const timer = scheduler.after(limits.voteAnswerTimeoutMs, () => this.#settle(key, late));
+      const timer = scheduler.after(limits.voteTimeoutMs, () => this.#settle(key, late));
       this.#pending.set(key, { group, from, to, timer, callback });
       const { leadershipTransfer, heldIndex } = request;
       const campaign = { preVote, lastLogIndex, lastLogTerm, leadershipTransfer, heldIndex };

@@ -200,7 +200,7 @@ describe('votes', () => {
   });
 
   it('that are cast after their call ended are counted as dropped', async () => {
-    const limits = { voteAnswerTimeoutMs: 1 };
+    const limits = { voteTimeoutMs: 1 };
     const [one, two] = await nodes.startConnected(2, { limits });
     one!.transport.send(0, voteRequest);
     await until(() => two!.handler.messages.length === 1, 'the request');
