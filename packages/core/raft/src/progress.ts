@@ -55,8 +55,12 @@ export class Progress {
   #timedIndex: LogIndex = 0;
   #timedTicks = 0;
   #gap: ResponseGap;
-  /** How long the first response may take. */
-  #firstResponseTicks = 0;
+  /**
+   * How long the leader's election took. The member may need as long for a response, even if its
+   * first ones are quick, so this counts as its gap for twice that time.
+   */
+  #electionTicks = 0;
+  #trialTicksLeft = 0;
   readonly #heartbeatTicks: number;
   /**
    * Invariant: matchIndex < nextIndex. matchIndex decreases only if the follower is found to have
@@ -134,13 +138,18 @@ export class Progress {
 
   /** How long the member can be expected to stay silent. */
   get gapTicks(): number {
-    return Math.max(this.#gap.ticks, this.hasResponded ? 0 : this.#firstResponseTicks);
+    return Math.max(this.#gap.ticks, this.#trialGapTicks);
+  }
+
+  get #trialGapTicks(): number {
+    return this.#trialTicksLeft > 0 || !this.hasResponded ? this.#electionTicks : 0;
   }
 
   /** Sets a new leader's estimates. Its election has taken a round trip and a voter's sync. */
   expect(electionTicks: number, gapTicks: number): void {
     this.ackTicks = electionTicks;
-    this.#firstResponseTicks = electionTicks;
+    this.#electionTicks = electionTicks;
+    this.#trialTicksLeft = 2 * electionTicks;
     this.#gap = new ResponseGap(this.#heartbeatTicks, gapTicks);
   }
 
@@ -233,6 +242,7 @@ export class Progress {
     this.appendsInTick = 0;
     this.roundsInTick = 0;
     if (isPaused) return;
+    if (this.#trialTicksLeft > 0) this.#trialTicksLeft -= 1;
     this.silentTicks += 1;
     this.appendSilentTicks += 1;
     this.probeTicks += 1;
@@ -270,7 +280,7 @@ export class Progress {
     // Ignore a follower that lost data until a quorum has confirmed this leader. It may have
     // forgotten a newer term, and must not keep a deposed leader in office.
     if (this.repair?.isConfirmed === false) return;
-    this.#gap.record(this.silentTicks);
+    this.#gap.record(this.silentTicks, this.#trialGapTicks);
     this.silentTicks = 0;
     this.hasResponded = true;
   }

@@ -92,7 +92,8 @@ export class Raft implements RaftCore {
   }
 
   tick(isBeat: boolean = false, mayHaveUnread: boolean = false): void {
-    this.#state.responseGap.tick();
+    // A slow election must not erase what the term before it has shown.
+    if (this.#state.leaderId !== 0) this.#state.responseGap.tick();
     this.#state.adaptiveTimeout.tick();
     tickLeaseGrant(this.#state);
     if (this.#state.role === 'leader') tickLeader(this.#state, isBeat);

@@ -21,9 +21,13 @@ export class ResponseGap {
     return Math.max(this.#ticks, this.#heartbeatTicks);
   }
 
-  /** A gap at most doubles the estimate, so one outage does not look like slowness. */
-  record(ticks: number): void {
-    this.#ticks = Math.max(this.#ticks, Math.min(ticks, 2 * this.ticks));
+  /**
+   * A gap at most doubles the estimate, so one outage does not look like slowness. It counts in
+   * full up to `expectedTicks`.
+   */
+  record(ticks: number, expectedTicks: number): void {
+    const ticksMax = Math.max(2 * this.ticks, expectedTicks);
+    this.#ticks = Math.max(this.#ticks, Math.min(ticks, ticksMax));
   }
 
   tick(): void {

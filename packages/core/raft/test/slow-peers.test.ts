@@ -1,5 +1,6 @@
 // Peers that are slow all the time delay elections and transfers, but never prevent them.
 import { describe, expect, it } from '@jest/globals';
+import { Random } from '../src/random.js';
 import { configuration, grant, ofKind, raftConfig, restored, Single } from './support/fixtures.js';
 import {
   appendSuccess,
@@ -121,12 +122,42 @@ describe('a leader', () => {
     return node;
   };
 
-  it('waits for the first response twice as long as its election took', () => {
+  it('waits for early responses twice as long as its election took', () => {
     expect(ticksInRole(elected(replica(), 300))).toBeGreaterThanOrEqual(600);
     const node = elected(replica(), 300);
-    node.step(heartbeatResponse(2, 1));
-    node.step(heartbeatResponse(3, 1));
+    for (let left = 600; left > 0; left -= 1) {
+      node.tick();
+      node.step(heartbeatResponse(2, 1));
+      node.step(heartbeatResponse(3, 1));
+    }
     expect(ticksInRole(node)).toBe(32);
+  });
+
+  it('stays in office if its followers stall for no longer than its election took', () => {
+    const random = new Random(1);
+    let quickStarts = 0;
+    for (let run = 0; run < 20; run += 1) {
+      const [stallTicks, freeTicks] = [random.between(40, 400), random.between(1, 10)];
+      const node = elected(replica(), random.between(stallTicks, 3 * stallTicks));
+      // A follower votes while it runs, and may respond again before its next stall.
+      const firstTick = random.between(0, freeTicks);
+      if (firstTick < freeTicks) quickStarts += 1;
+      for (let tick = firstTick; tick < 6 * stallTicks; tick += 1) {
+        if (tick % (freeTicks + stallTicks) < freeTicks) node.step(heartbeatResponse(2, 1));
+        node.tick();
+      }
+      expect({ stallTicks, role: roleOf(node) }).toEqual({ stallTicks, role: 'leader' });
+    }
+    expect(quickStarts).toBeGreaterThan(5);
+  });
+
+  it('remembers a late quorum for as long as it has no leader', () => {
+    const node = replica();
+    for (const ticksMin of [32, 64, 128]) {
+      expect(ticksInRole(elected(node))).toBeGreaterThanOrEqual(ticksMin);
+      node.step(heartbeatResponse(2, node.raft.status().currentTerm));
+      node.tick(3_000);
+    }
   });
 
   it('waits twice as long after stepping down for a quorum that was only late', () => {
