@@ -37,7 +37,10 @@ export interface CoreOptions {
    * is silent this long, or for half of the time that one of its requests had left.
    */
   readonly silenceMs: number;
-  /** A connection with requests in flight is closed and reopened once it is silent this long. */
+  /**
+   * A connection with requests in flight is closed and reopened once it is silent this long. The
+   * time doubles while that keeps cutting off requests before their deadlines.
+   */
   readonly silenceMaxMs: number;
   /** Time limit for connecting to a node and completing the handshake. */
   readonly connectTimeoutMs: number;

@@ -16,6 +16,7 @@ import type { CoreOptions } from '../options.js';
 import type { Link, LinkFailure, LinkHandler, Ports, TimerHandle, Topology } from '../ports.js';
 import { Backoff } from './backoff.js';
 import type { ReentrancyGuard } from './reentrancy-guard.js';
+import type { SilenceLimit } from './silence-limit.js';
 import type { BatchResponse, Transmission } from './transmission.js';
 
 const PROTOCOL_VERSION = 1;
@@ -53,6 +54,7 @@ export interface NodeLinkContext {
   readonly ports: Ports;
   readonly options: CoreOptions;
   readonly reentrancyGuard: ReentrancyGuard;
+  readonly silenceLimit: SilenceLimit;
   /**
    * The id of the cluster that the client is pinned to; empty until configured or learned from a
    * node.
@@ -252,7 +254,7 @@ export class NodeLink {
 
   /**
    * Detects a connection that has stopped responding. Its requests are retried elsewhere if
-   * `hasAlternative` returns true, and it is closed after `silenceMaxMs`. Until then it stays open:
+   * `hasAlternative` returns true, and it is closed at the `SilenceLimit`. Until then it stays open:
    * its node may only be slow, and its response may prove that a write did not run.
    */
   sweep(nowMs: number, hasAlternative: () => boolean): void {
@@ -262,11 +264,15 @@ export class NodeLink {
     // Large requests take a while to arrive and to replicate.
     const since =
       lastActivityMs + transferMs(Math.max(0, this.#inFlightBytes - BATCH_BYTES_TARGET));
-    const { silenceMs, silenceMaxMs } = this.#context.options;
     this.#isSilent = oldest !== undefined && (this.#isSilent || this.#isOverdue(since, nowMs));
     if (!this.#isSilent) return;
-    if (nowMs - since >= Math.max(silenceMs, silenceMaxMs)) {
-      this.#fail({ code: 'UNAVAILABLE', message: `silent for ${silenceMaxMs} ms` });
+    const { silenceLimit } = this.#context;
+    const limitMs = silenceLimit.whileSilent(nowMs);
+    if (nowMs - since >= limitMs) {
+      const hasTime = ({ batch }: Transmission): boolean =>
+        (batch?.deadlineMs ?? this.#openDeadlineMs) > nowMs;
+      if ([...this.#inFlight.values()].some(hasTime)) silenceLimit.double();
+      this.#fail({ code: 'UNAVAILABLE', message: `silent for ${limitMs} ms` });
     } else if (!this.#isSilenceReported && hasAlternative()) {
       this.#isSilenceReported = true;
       for (const transmission of [...this.#inFlight.values()]) {

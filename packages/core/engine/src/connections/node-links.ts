@@ -7,6 +7,7 @@ import type { Mismatches } from './mismatches.js';
 import { NodeLink, type NodeLinkContext } from './node-link.js';
 import { ReadConfirmer } from './read-confirmer.js';
 import { ReadReplicas } from './read-replicas.js';
+import { SilenceLimit } from './silence-limit.js';
 import { isRedundant, SpareLinks } from './spare-links.js';
 import type { TermRound } from './term-round.js';
 
@@ -71,6 +72,7 @@ export class NodeLinks {
       ports: base.ports,
       options: base.options,
       reentrancyGuard: base.reentrancyGuard,
+      silenceLimit: new SilenceLimit(base.options),
       clusterId: () => this.clusterId,
       onHello: (node, hello) => this.#onHello(node, hello),
       onReady: (node) => this.#onReady(node),
