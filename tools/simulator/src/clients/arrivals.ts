@@ -30,11 +30,13 @@ export type CallType =
   | 'spanScript'
   | 'invalidate';
 
+export type Way = 'sdk' | 'proxy';
+
 export interface Traffic {
   readonly perSecond: number;
   /** Each call draws its type, its way in and its timeout from these. */
   readonly types: readonly CallType[];
-  readonly ways: readonly ('sdk' | 'proxy')[];
+  readonly ways: readonly Way[];
   readonly timeoutsMs: readonly number[];
   /** How long a script keeps its node busy. */
   readonly scriptMs: number;
@@ -48,6 +50,7 @@ export interface Traffic {
 
 export interface Arrival {
   readonly description: string;
+  readonly way: Way;
   readonly atMs: number;
   readonly timeoutMs: number;
   /** Undefined until the call has ended, and forever if its node crashed meanwhile. */
@@ -109,7 +112,7 @@ export class Arrivals {
     const { nodes, time } = this.#world;
     const way = random.pick(this.#traffic.ways);
     const timeoutMs = random.pick(this.#traffic.timeoutsMs);
-    const arrival: Arrival = { description: `${type} (${way})`, atMs: time.nowMs, timeoutMs };
+    const arrival: Arrival = { description: `${type} (${way})`, way, atMs: time.nowMs, timeoutMs };
     const id = `a#${this.calls.push(arrival)}`;
     const done: Done = (outcome) => {
       arrival.outcome = outcome;

@@ -192,7 +192,7 @@ export class CanonicalHistory {
     this.#durableState.holds(replicaId, currentTerm, persistedIndex);
     const led = before.role === 'leader' && before.currentTerm === currentTerm;
     if (led) {
-      const fault = leaderFault(before, status);
+      const fault = leaderFault(before, status, node.slowQuorumTicks);
       if (fault !== undefined) fail(`${this.#name(node)} ${fault}`);
     } else if (currentTerm >= this.#leaderTermMax) {
       const index = this.commitIndexMax;

@@ -7,15 +7,23 @@ import type { Configuration, RaftStatus, ReplicaId } from '@cashe/raft';
  */
 const ALONE_TICKS_MAX = 250;
 
-/** Describes the invariant that the leader violated, or returns undefined. */
-export function leaderFault(before: RaftStatus, after: RaftStatus): string | undefined {
+/**
+ * Describes the invariant that the leader violated, or returns undefined. It may wait `slowTicks`
+ * longer for its quorum.
+ */
+export function leaderFault(
+  before: RaftStatus,
+  after: RaftStatus,
+  slowTicks: number,
+): string | undefined {
   if (after.configurationIndex !== before.configurationIndex) {
     const error = changeFault(before, after);
     if (error !== undefined) return error;
   }
   // Report only a leader that lacks a quorum in both observations, with a tick in between. If a
   // membership change costs a leader its quorum, it notices that only on its next tick.
-  if (isAlone(before) && isAlone(after) && ticksOf(after) > ticksOf(before)) {
+  const ticksMax = ALONE_TICKS_MAX + slowTicks;
+  if (isAlone(before, ticksMax) && isAlone(after, ticksMax) && ticksOf(after) > ticksOf(before)) {
     return `still leads term ${after.currentTerm} without a responsive quorum`;
   }
   return undefined;
@@ -48,15 +56,19 @@ function isSame(one: readonly number[], other: readonly number[]): boolean {
   return one.length === other.length && one.every((id) => other.includes(id));
 }
 
-function isAlone(status: RaftStatus): boolean {
+function isAlone(status: RaftStatus, ticksMax: number): boolean {
   const { voters, votersOutgoing } = status.configuration;
-  return !hasQuorum(voters, status) || !hasQuorum(votersOutgoing, status);
+  return !hasQuorum(voters, status, ticksMax) || !hasQuorum(votersOutgoing, status, ticksMax);
 }
 
-function hasQuorum(voters: readonly ReplicaId[], { replicaId, progress }: RaftStatus): boolean {
+function hasQuorum(
+  voters: readonly ReplicaId[],
+  { replicaId, progress }: RaftStatus,
+  ticksMax: number,
+): boolean {
   const responding = voters.filter((id) => {
     const peer = progress.find((one) => one.replicaId === id);
-    return id === replicaId || (peer !== undefined && peer.silentTicks < ALONE_TICKS_MAX);
+    return id === replicaId || (peer !== undefined && peer.silentTicks < ticksMax);
   });
   return voters.length === 0 || responding.length > voters.length / 2;
 }

@@ -40,8 +40,15 @@ const mutants: readonly Mutant[] = [
   {
     name: 'first-response-unawaited',
     breaks: 'a new leader steps down before the first response can arrive',
-    test: 'waits for the first response twice as long as its election took',
-    find: 'this.#firstResponseTicks = electionTicks;',
+    test: 'waits for early responses twice as long as its election took',
+    find: 'this.#electionTicks = electionTicks;',
+    put: '',
+  },
+  {
+    name: 'first-response-trusted',
+    breaks: 'a new leader steps down in the first stall of followers that responded once',
+    test: 'stays in office if its followers stall for no longer than its election took',
+    find: 'this.#trialTicksLeft = 2 * electionTicks;',
     put: '',
   },
   {
@@ -55,7 +62,7 @@ const mutants: readonly Mutant[] = [
     name: 'slow-follower-silent',
     breaks: 'a follower with a slow event loop always counts as silent',
     test: 'learns that one follower is slow from its gaps',
-    find: 'this.#gap.record(this.silentTicks);',
+    find: 'this.#gap.record(this.silentTicks, this.#trialGapTicks);',
     put: '',
   },
   {
@@ -99,6 +106,13 @@ const mutants: readonly Mutant[] = [
     test: 'takes snapshots on a node whose disk is slower than the quorum',
     find: 'this.#taking = true;',
     put: 'if (index > raft.status().persistedIndex) return; this.#taking = true;',
+  },
+  {
+    name: 'silence-limit-fixed',
+    breaks: 'an SDK closes its connections before a slow commit can be acknowledged',
+    test: 'acknowledges writes to an SDK that waits longer for each than for a silent connection',
+    find: 'if ([...this.#inFlight.values()].some(hasTime)) silenceLimit.double();',
+    put: '',
   },
   {
     name: 'connect-time-fixed',

@@ -23,7 +23,7 @@ export function drawSlowness(random: SeededRandom, nodeCount: number): Slowness[
     { syncMs: random.pick([300, 800, 1_500, 3_000]) },
     { linkMs: random.pick([100, 250, 600]) },
     {
-      waitMs: random.pick([50, 200, 600]),
+      waitMs: random.pick([50, 200, 600, 2_000]),
       iterations: random.pick([1, 1, 2, 20]),
       isIrregular: random.chance(0.5),
     },

@@ -75,6 +75,7 @@ export class SimNode implements SimulatedNode {
   readonly diskFaults: DiskFaults;
   damagedBy: string | undefined;
   slowSyncMs = 0;
+  slowQuorumTicks = 0;
   generation = 0;
   isBooting = false;
   isRetired = false;

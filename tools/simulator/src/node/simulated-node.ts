@@ -53,6 +53,8 @@ export interface SimulatedNode {
   readonly damagedBy: string | undefined;
   /** Extra latency added to every fsync. */
   slowSyncMs: number;
+  /** How much longer this node may lead without a quorum, because the cluster stays slow. */
+  slowQuorumTicks: number;
   start(): void;
   /** Like SIGSTOP: timers, messages and disk callbacks are held until `resume`. */
   pause(): void;

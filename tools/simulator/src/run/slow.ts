@@ -1,19 +1,22 @@
 /**
  * A slow run. Some nodes become slow and stay so, and the cluster must still do its work: serve
- * writes, replace its leader, and finish one more task. Each time limit is in proportion to the
- * slowness.
+ * writes, keep a leader, replace it, and finish one more task. Each time limit is in proportion to
+ * the slowness.
  */
-import type { AdminCall } from '@cashe/host';
-import { Arrivals, type CallType } from '../clients/arrivals.js';
+import { type AdminCall, hostConfig } from '@cashe/host';
+import { Arrivals, type CallType, type Way } from '../clients/arrivals.js';
 import { OPERATOR } from '../clients/principals.js';
 import type { SeededRandom } from '../environment/random.js';
 import { commitMsOf, drawSlowness, makeSlow, type Slowness } from '../nemesis/slowness.js';
 import { currentLeader, recordsAt } from '../node/members.js';
 import type { SimulatedNode } from '../node/simulated-node.js';
+import { SimulationFailure } from './failure.js';
 import type { Result, Simulation } from './recovery.js';
 import { type Swarm, withLargeBlocks } from './swarm.js';
 
 const TASKS = ['transfer', 'join', 'remove', 'compact', 'split', 'span', 'gathered'] as const;
+
+const WAYS: readonly Way[] = ['sdk', 'proxy'];
 
 export interface SlowRun {
   /** One for each node. A node that joins is like the first. */
@@ -29,6 +32,12 @@ export interface SlowRun {
 const STEP_MS = 10_000;
 const FAILOVER_COMMITS = 20;
 const TASK_COMMITS = 100;
+/** A leader that has been in office for so many commits has outlasted every kind of timeout. */
+const TERM_COMMITS = 5;
+/** The leader that the slowness surprises, one that learns its extent, and one that stays. */
+const LEADERS_MAX = 3;
+/** A leader waits for twice as long as its election took, in which two syncs may follow another. */
+const ALONE_COMMITS = 6;
 /** The longest timeout that a node grants a call. */
 const CALL_MS = 60_000;
 const GAP_MS_MIN = 50;
@@ -86,7 +95,7 @@ class SlowCluster {
     this.#random = world.random.fork();
     this.#commitMs = commitMsOf(run.slowness);
     const traffic = { perSecond: 0, timeoutsMs: [CALL_MS], scriptMs: 0, sdkCount: 1 };
-    this.#arrivals = new Arrivals(world, { ...traffic, types: ['set'], ways: ['sdk', 'proxy'] });
+    this.#arrivals = new Arrivals(world, { ...traffic, types: ['set'], ways: WAYS });
   }
 
   async check(): Promise<Result> {
@@ -95,9 +104,10 @@ class SlowCluster {
     world.trace(() => `slow run ${JSON.stringify(this.#run)}`);
     for (const node of world.nodes) node.start();
     if (!isSlowAtStart) await this.#leader();
-    for (const [at, node] of world.nodes.entries()) makeSlow(world, node, slowness[at] ?? {});
+    for (const [at, node] of world.nodes.entries()) this.#makeSlow(node, slowness[at]);
     await this.#leader();
     this.#keepCalling();
+    await this.#keepsLeader();
     await this.#served('set', 'on slow nodes');
     if (failure !== undefined) await this.#failOver(failure);
     if (task !== undefined) await this.#do(task);
@@ -113,11 +123,33 @@ class SlowCluster {
     return { digest, stats: { ...stats, calls: calls.length } };
   }
 
+  #makeSlow(node: SimulatedNode, slowness: Slowness = {}): void {
+    makeSlow(this.#world, node, slowness);
+    node.slowQuorumTicks = (ALONE_COMMITS * this.#commitMs) / hostConfig({}).tickMs;
+  }
+
   #keepCalling(): void {
     if (this.#type === undefined) return;
     this.#arrivals.arrive(this.#type);
     const gapMs = this.#random.between(0, (2 * this.#commitMs) / CALLS_PER_COMMIT);
     this.#world.time.after(Math.max(gapMs, GAP_MS_MIN), () => this.#keepCalling());
+  }
+
+  /** Writes may also succeed in the short terms of leaders that keep stepping down. */
+  async #keepsLeader(): Promise<void> {
+    const { nodes, time } = this.#world;
+    let [term, sinceMs]: [number | undefined, number] = [undefined, time.nowMs];
+    const terms = new Set<number>();
+    const hasLasted = (): boolean => {
+      const now = currentLeader(nodes)?.replica?.term;
+      if (now === undefined || now !== term) [term, sinceMs] = [now, time.nowMs];
+      for (const { replica } of nodes) if (replica?.leads) terms.add(replica.term);
+      return time.nowMs - sinceMs >= TERM_COMMITS * this.#commitMs;
+    };
+    await this.#until(hasLasted, 'a leader that stays in office', FAILOVER_COMMITS);
+    if (terms.size > LEADERS_MAX) {
+      throw new SimulationFailure('liveness', `slow nodes had leaders in ${terms.size} terms`);
+    }
   }
 
   /** Leaves a bare majority, so that the election needs each of its nodes. */
@@ -152,7 +184,7 @@ class SlowCluster {
       case 'transfer':
         return this.#admin({ kind: 'transferLeadership', group: 0, nodeId });
       case 'remove':
-        await this.#admin({ kind: 'removeMember', nodeId, replace: false });
+        await this.#remove(other);
         return this.#until(() => other.isRetired, `the exit of ${nodeId}`);
       case 'join':
         return this.#join(leader, other);
@@ -186,11 +218,11 @@ class SlowCluster {
   async #join(through: SimulatedNode, leaving: SimulatedNode): Promise<void> {
     const world = this.#world;
     const node = world.addNode();
-    makeSlow(world, node, this.#run.slowness[0] ?? {});
+    this.#makeSlow(node, this.#run.slowness[0]);
     node.joinThrough = through.clientAddress;
     node.start();
     await this.#until(() => node.isUp && recordsAt(node).length > 0, `${node.nodeId} to join`);
-    await this.#admin({ kind: 'removeMember', nodeId: leaving.nodeId, replace: false });
+    await this.#remove(leaving);
     const votes = (): boolean =>
       world.groups.all.every((one) => node.replicaOf(one.group)?.raft.hasVote);
     await this.#until(
@@ -198,6 +230,12 @@ class SlowCluster {
       `${node.nodeId} to vote`,
       3 * TASK_COMMITS,
     );
+  }
+
+  /** A removal goes on after its call has timed out, and a repeat then finds no such member. */
+  #remove(node: SimulatedNode): Promise<void> {
+    const call = { kind: 'removeMember', nodeId: node.nodeId, replace: false } as const;
+    return this.#admin(call, () => node.isRetired);
   }
 
   /** Repeats the call until it succeeds or has had its effect, as an operator would. */
@@ -222,15 +260,16 @@ class SlowCluster {
     isOver = true;
   }
 
-  /** Waits until several calls that begin from now on have succeeded. */
+  /** Waits until several calls that begin from now on have succeeded, in each way. */
   async #served(type: CallType, when: string): Promise<void> {
     const { calls } = this.#arrivals;
     const first = calls.length;
     this.#type = type;
     const commits = type === 'set' ? 2 * FAILOVER_COMMITS : TASK_COMMITS;
-    const count = (): number =>
-      calls.slice(first).filter(({ outcome }) => outcome === 'committed').length;
-    await this.#until(() => count() >= 8, `calls of ${type} ${when}`, commits);
+    const isServed = (way: Way): boolean =>
+      calls.slice(first).filter((call) => call.way === way && call.outcome === 'committed')
+        .length >= 4;
+    await this.#until(() => WAYS.every(isServed), `calls of ${type} ${when}`, commits);
   }
 
   async #leader(group = 0): Promise<SimulatedNode> {

@@ -29,6 +29,12 @@ it('elects a leader over slow links, and transfers the leadership', () =>
 it('keeps a leader if all disks are slower than a stall', () =>
   check({ slowness: all({ syncMs: 1_500 }), failure: 'crash' }));
 
+it('keeps a healthy leader whose followers stall for longer than any timeout', () =>
+  check({ slowness: [{}, ...all({ waitMs: 2_000 }, 2)] }));
+
+it('acknowledges writes to an SDK that waits longer for each than for a silent connection', () =>
+  check({ slowness: all({ syncMs: 7_000 }) }));
+
 it('replaces a member over slow links', () =>
   check({ slowness: all({ linkMs: 250 }), task: 'join' }));
 
