@@ -219,6 +219,9 @@ export function handlePreVote(state: RaftState, message: RequestVoteRequest): vo
     state.electionTimeout = Math.max(state.electionTimeout, later);
   }
   if (!granted) campaignInstead(state, message);
+  // The grant could overtake this replica's vote, and end the election that the vote would decide.
+  // The sender repeats its request.
+  if (granted && !voteDurable(state)) return;
   sendVoteResponse(state, message, granted);
 }
 

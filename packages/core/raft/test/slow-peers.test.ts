@@ -65,6 +65,16 @@ it('after a split vote on slow links, the higher id denies its rival for a round
   expect(grantsRival()).toBe(true);
 });
 
+it('a voter grants no pre-vote that could overtake its vote', () => {
+  const voter = replica([1, 2, 3], 2);
+  const preVote = voteRequest(2, { from: 1, to: 2, preVote: true });
+  voter.raft.step(voteRequest(1, { from: 1, to: 2 }));
+  const responses = (): unknown[] =>
+    ofKind(voter.step(preVote), 'requestVoteResponse').map((one) => [one.preVote, one.voteGranted]);
+  expect(responses()).toEqual([[false, true]]);
+  expect(responses()).toEqual([[true, true]]);
+});
+
 describe('a candidate', () => {
   it('is elected by a vote that arrives after its timeout', () => {
     const node = campaign(replica());

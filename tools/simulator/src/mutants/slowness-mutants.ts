@@ -24,6 +24,13 @@ const mutants: readonly Mutant[] = [
     put: 'state.campaignTicks < 0',
   },
   {
+    name: 'pre-vote-overtakes-vote',
+    breaks: 'a candidate begins the next term just before its slow vote arrives',
+    test: 'a voter grants no pre-vote that could overtake its vote',
+    find: 'if (granted && !voteDurable(state)) return;',
+    put: '',
+  },
+  {
     name: 'election-timeout-fixed',
     breaks: 'a candidate never waits longer than the first time',
     test: 'doubles its timeout after each election that timed out',
