@@ -182,6 +182,8 @@ class SlowCluster {
     const meta = (): SimulatedNode['replica'] => currentLeader(world.nodes)?.replica;
     switch (task) {
       case 'transfer':
+        // Healthy nodes rightly replace a leader that stalls for longer than any election timeout.
+        if ((this.#run.slowness[world.nodes.indexOf(other)]?.waitMs ?? 0) >= 2_000) return;
         return this.#admin({ kind: 'transferLeadership', group: 0, nodeId });
       case 'remove':
         await this.#remove(other);

@@ -8,9 +8,8 @@ import { checkSlowCluster, type SlowRun } from '../../src/run/slow.js';
 
 const all = (one: Slowness, count = 3): Slowness[] => Array.from({ length: count }, () => one);
 
-async function check(run: SlowRun): Promise<void> {
+async function check(run: SlowRun, shardCount = 1): Promise<void> {
   const nodeCount = run.slowness.length;
-  const shardCount = run.task === 'span' || run.task === 'gathered' ? 2 : 1;
   const fixed = { nodeCount, replicationFactor: nodeCount, shardCount };
   const simulation = new Simulation({ ...planOf(1), slow: true, fixed }, undefined);
   const { stats } = await checkSlowCluster(simulation, run);
@@ -38,11 +37,14 @@ it('acknowledges writes to an SDK that waits longer for each than for a silent c
 it('replaces a member over slow links', () =>
   check({ slowness: all({ linkMs: 250 }), task: 'join' }));
 
+it('moves the replicas of several shards between nodes that stall for 2 s', () =>
+  check({ slowness: all({ waitMs: 2_000 }), task: 'join' }, 2));
+
 it('takes snapshots on a node whose disk is slower than the quorum', () =>
   check({ slowness: [{ syncMs: 800 }, {}, {}], task: 'compact' }));
 
 it('commits transactions across shards over slow links', () =>
-  check({ slowness: all({ linkMs: 600 }), task: 'gathered' }));
+  check({ slowness: all({ linkMs: 600 }), task: 'gathered' }, 2));
 
 it('commits transactions across shards on very slow disks', () =>
-  check({ slowness: all({ syncMs: 5_000 }), task: 'span' }));
+  check({ slowness: all({ syncMs: 5_000 }), task: 'span' }, 2));

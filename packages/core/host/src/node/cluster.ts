@@ -80,6 +80,7 @@ export class Cluster {
   #isNew = true;
   #serving = false;
   #ticks = 0;
+  #groupsTendedAtMs = Number.NEGATIVE_INFINITY;
   #removed = false;
 
   private constructor(
@@ -148,6 +149,7 @@ export class Cluster {
       });
     this.#rebalancer = new LeaderRebalancer({
       self: identity.replicaId,
+      slowSyncTicks: ports.config.slowSyncMs / ports.config.tickMs,
       peers: this.#peers,
       replicaOf,
       leaderOf: (group) => this.#peers.byReplica(this.#leaders.leadership(group).address),
@@ -520,7 +522,7 @@ export class Cluster {
     this.#leadershipLog.tick();
     this.#updateServing();
     if (isDue(HISTORY_CHECK_TICKS)) this.#history.check(this.host.replicas.values());
-    if (this.#groupCount > 1) this.#tickGroups(isDue);
+    if (this.#groupCount > 1) this.#tickGroups();
     if (isDue(Math.ceil(DETOUR_STEP_MS / this.#ports.config.tickMs))) this.#detours.step();
     if (isDue(this.#ports.config.electionTicksMax)) this.#askWhetherGone();
     if (isDue(LEADER_REBALANCE_TICKS) && !this.#yieldsToSpans()) {
@@ -533,10 +535,12 @@ export class Cluster {
     this.#ports.onRemoved();
   }
 
-  #tickGroups(isDue: (periodTicks: number) => boolean): void {
+  #tickGroups(): void {
     this.#replicas.tick();
-    const { membershipMs, tickMs } = this.#ports.config;
-    if (!isDue(Math.ceil(membershipMs / tickMs))) return;
+    // By the clock, because a slow node drops ticks, and its reports would always be too old.
+    const nowMs = this.#ports.clock.nowMs();
+    if (nowMs - this.#groupsTendedAtMs < this.#ports.config.membershipMs) return;
+    this.#groupsTendedAtMs = nowMs;
     this.#replicas.follow(this.#meta().store);
     for (const replica of this.host.replicas.values()) this.#reportShard(replica);
     this.#colocateSplitLeaders();

@@ -24,6 +24,8 @@ const SLOWER_TICKS_MAX = 32;
 interface RebalancerParts {
   /** This node's meta group replica id. */
   readonly self: ReplicaId;
+  /** A node whose disk needs this long gives its leaderships away. */
+  readonly slowSyncTicks: number;
   readonly peers: {
     byReplica(address: ReplicaAddress): NodeRecord | undefined;
     others(): PeerIdentity[];
@@ -78,7 +80,7 @@ export class LeaderRebalancer {
 
   /** The nodes that are able and eligible to take over the group. */
   #successors(group: number, isCordoned: boolean): readonly string[] {
-    const { peers, replicaOf } = this.#parts;
+    const { peers, replicaOf, slowSyncTicks } = this.#parts;
     const replica = replicaOf(group);
     if (replica === undefined) return [];
     const { commitIndex, progress } = replica.raft.status();
@@ -94,7 +96,9 @@ export class LeaderRebalancer {
       .filter(({ appliedIndex = appliedMin, learner }) => !learner && appliedIndex >= appliedMin);
     // A slow node would block writes during the transfer, and might soon give the shard up again.
     const quickest = Math.min(...replica.raft.ablePeers().map(({ ackTicks }) => ackTicks));
-    const ackTicksMax = isCordoned ? Infinity : 2 * quickest + SLOWER_TICKS_MAX;
+    const ackTicksMax = isCordoned
+      ? Infinity
+      : Math.min(2 * quickest + SLOWER_TICKS_MAX, slowSyncTicks);
     const quick = voters.filter(({ ackTicks }) => ackTicks <= ackTicksMax);
     const nodes = quick.flatMap(({ replicaId }) => peers.byReplica({ group, replicaId }) ?? []);
     const willing = nodes.filter(({ cordoned, leaving, nodeUid }) => {

@@ -11,14 +11,15 @@ interface World {
   /** Node b's, at the second check. The commit index is 100 at the first, and then 200. */
   readonly appliedIndex?: number;
   readonly nextKeyGroups?: string;
-  /** How long node b takes to acknowledge entries. A learner takes one tick. */
+  /** How long node b and a learner take to acknowledge entries. */
   readonly ackTicks?: number;
+  readonly learnerAckTicks?: number;
 }
 
 /** Returns the groups whose leadership is transferred. */
 function transferred(world: World): number[] {
   const { isCordoned = false, isSending = false, movesTo, nextKeyGroups = '' } = world;
-  const { appliedIndex = 100 } = world;
+  const { appliedIndex = 100, learnerAckTicks = 1 } = world;
   let commitIndex = 100;
   const handed: number[] = [];
   const [a, b] = [{ nodeUid: 'a', cordoned: isCordoned }, { nodeUid: 'b' }];
@@ -27,7 +28,7 @@ function transferred(world: World): number[] {
     others: () => [{ ...b, replicas: [1, 2].map((group) => ({ group, replicaId: 2 })) }],
   };
   const voter = { replicaId: 2, learner: false, appliedIndex, ackTicks: world.ackTicks ?? 1 };
-  const learner = { replicaId: 9, learner: true, appliedIndex, ackTicks: 1 };
+  const learner = { replicaId: 9, learner: true, appliedIndex, ackTicks: learnerAckTicks };
   const replicaOf = (group: number) => ({
     isSettled: group > 0,
     raft: {
@@ -36,7 +37,7 @@ function transferred(world: World): number[] {
       transferLeadership: () => handed.push(group),
     },
   });
-  const parts = { self: 1, peers, replicaOf, leaderOf: () => a };
+  const parts = { self: 1, slowSyncTicks: 100, peers, replicaOf, leaderOf: () => a };
   const placement = [
     { group: 1, replicaId: 2, nodeUid: 'b', leaving: false },
     { group: 1, replicaId: 3, nodeUid: 'c', leaving: movesTo !== undefined },
@@ -63,6 +64,7 @@ describe('a node that leads more groups than others', () => {
     { nextKeyGroups: 'a*' },
     { appliedIndex: 99 },
     { ackTicks: 80 },
+    { ackTicks: 150, learnerAckTicks: 150 },
   ])('waits with %j, unless cordoned', (world) => {
     expect([transferred(world), transferred({ ...world, isCordoned: true })]).toEqual([[], [1]]);
   });
