@@ -1,14 +1,15 @@
 // Runs one set of scenarios with the TypeScript SDK, the Go module and the Python package, which is
-// installed from a wheel. Needs Debian's Go, Python and gRPC packages.
+// installed from a wheel. Needs Debian's Go, Python and gRPC packages, and nginx.
 import { once } from 'node:events';
 import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { ClusterProcess, waitUntil } from '@cashe/bench';
+import { ClusterProcess, freePorts, waitUntil } from '@cashe/bench';
 import { type Cashe, connect } from '@cashe/client';
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
 import { until } from '../../packages/server/test/support/until.js';
 import { CURRENT_PYTHON, clients, Driver, type Output } from './languages/remote.js';
 import { buildGo, installWheel } from './support/languages.js';
+import { startNginx } from './support/nginx.js';
 import { Project } from './support/projects.js';
 
 /** The drivers' only way to a node. */
@@ -25,7 +26,7 @@ class Door {
     node.on('data', (chunk) => this.state === 'muted' || client.write(chunk));
   });
 
-  constructor(readonly node: string) {}
+  constructor(public node: string) {}
 
   get address(): string {
     return `127.0.0.1:${(this.server.address() as AddressInfo).port}`;
@@ -248,6 +249,43 @@ it.each(['killed', 'hung'])('loses and repeats nothing if the leader is %s', asy
   leadersDoor.close();
   if (fault === 'hung') leader.resume();
   else leader.start();
+  await cluster.waitUntilServing();
+});
+
+it('leaves a hung node behind nginx, which answers the pings itself', async () => {
+  const leader = await cluster.leader(admin.timeoutMs);
+  const other = cluster.nodes.find((node) => node !== leader);
+  const ports = await freePorts(2);
+  const servers = [leader, other].map(
+    ({ clientAddress }, at) => `server { listen 127.0.0.1:${ports[at]}; http2 on;
+      grpc_read_timeout 1d; location / { grpc_pass grpc://${clientAddress}; } }`,
+  );
+  const nginx = await startNginx(project, servers.join(''));
+  // Like a balancer, it ties each connection to one node.
+  const front = new Door(`127.0.0.1:${ports[0]}`);
+  const { CASHE_URL } = project.env;
+  try {
+    await once(front.server.listen(0, '127.0.0.1'), 'listening');
+    await cashe.set('proxied:config', 'before');
+    await killDrivers();
+    project.env['CASHE_URL'] = `cashe://${front.address}`;
+    for (const door of doors) door.close();
+    await startDrivers();
+    const watch = await run('watch proxied:config').prints('before', 'complete');
+
+    front.node = `127.0.0.1:${ports[1]}`;
+    leader.pause();
+    const direct = { endpoint: other.clientAddress };
+    await cashe.grpc.kv.set({ key: 'proxied:config', value: 'after' }, direct);
+    await run('increment proxied:count:$').prints('1');
+    await watch.prints('before', 'complete', 'after');
+  } finally {
+    leader.resume();
+    project.env['CASHE_URL'] = CASHE_URL;
+    nginx.kill('SIGKILL');
+    front.close();
+    front.server.close();
+  }
   await cluster.waitUntilServing();
 });
 

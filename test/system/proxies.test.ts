@@ -10,6 +10,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import { until } from '../../packages/server/test/support/until.js';
 import { codeBlocks, readPage } from '../docs/markdown.js';
 import { ExampleCluster } from './support/example-cluster.js';
+import { startNginx } from './support/nginx.js';
 import { Project } from './support/projects.js';
 
 const [haproxyBlock, nginxBlock] = codeBlocks(readPage('docs/operating/proxies.md'));
@@ -82,15 +83,8 @@ function nginxConfig(): string {
   const servers = omissions.nginx.map(
     (omitted) => `server { error_log ${omitted}.log info; ${copyOf(server, 'nginx', omitted)}`,
   );
-  const folders = ['client_body', 'proxy', 'fastcgi', 'scgi', 'uwsgi'];
-  // The default group does not exist on Debian. nginx ignores `user` unless it runs as root.
-  return `user root; daemon off; master_process off; pid nginx.pid; events {}
-    http {
-      access_log off; ${folders.map((name) => `${name}_temp_path ${name};`).join(' ')}
-      # This stands in for the default of a minute.
-      grpc_read_timeout 2s;
-      ${upstream} ${servers.join('')}
-    }`;
+  // The timeout stands in for the default of a minute.
+  return `grpc_read_timeout 2s; ${upstream} ${servers.join('')}`;
 }
 
 async function startNodes(): Promise<void> {
@@ -117,10 +111,7 @@ beforeAll(async () => {
   }));
   project.write('cluster.json', JSON.stringify({ cluster: { genesis } }));
   await startNodes();
-  project.write('nginx.conf', nginxConfig());
-  const flags = ['-p', project.directory, '-c', project.path('nginx.conf'), '-e', 'stderr'];
-  await project.run('nginx', '-t', ...flags);
-  proxies.push(spawn('nginx', flags, { stdio: 'ignore' }));
+  proxies.push(await startNginx(project, nginxConfig()));
   project.write('haproxy.cfg', haproxyConfig());
   await project.run(HAPROXY, '-c', '-f', 'haproxy.cfg');
   proxies.push(spawn(HAPROXY, ['-db', '-f', project.path('haproxy.cfg')], { stdio: 'ignore' }));
