@@ -271,15 +271,18 @@ function liveRecords({ capacity, list, locks, records }: Engine): number[] {
 }
 
 function checkLimits(capacity: Capacity, settings: Settings, minimums: number): void {
-  // Keys with a TTL may exceed the limits by their share.
-  if (capacity.hasTtlShare && capacity.evictsOnlyTtls && capacity.isWithin) return;
   const { chargedBytes: bytes, chargedEntries: entries, ttls } = capacity;
   const { bytesMax, entriesMax, eviction } = settings;
+  // Keys with a TTL may exceed the limits by their share. A touch that adds one to them ends the
+  // share, and the next entry evicts the excess.
+  const share = capacity.hasTtlShare && capacity.evictsOnlyTtls ? 1 / 2 : 0;
+  if (share > 0 && capacity.isWithin) return;
   // Under `noeviction` a touch may add a TTL to a full cache, so TTL overhead may exceed the limit.
-  const excess = eviction === 'noeviction' ? TTL_BYTES * ttls : 0;
+  const excess = eviction === 'noeviction' ? TTL_BYTES * ttls : share * capacity.reserveBytes;
   const bytesMin = Math.min(bytesMax, shardBytesMin(settings.valueBytesMax));
   holds('bytesMax is respected', bytes - excess <= bytesMax + minimums * bytesMin);
-  holds('entriesMax is respected', entriesMax === 0 || entries <= entriesMax + minimums);
+  const entriesExcess = minimums + share * capacity.reserveEntries;
+  holds('entriesMax is respected', entriesMax === 0 || entries <= entriesMax + entriesExcess);
 }
 
 function checkRecord(engine: Engine, record: number, hashSeed: number): void {

@@ -391,9 +391,9 @@ export class ReferenceCache {
     this.#replace('set', key, record);
   }
 
-  /** Replaces a record with one that differs only in its TTL. */
+  /** Replaces a record with one that differs only in its TTL. Without one, it is no lock. */
   retime(key: string, record: ReferenceRecord): void {
-    this.#replace('touch', key, record);
+    this.#replace('touch', key, record.ttlMs > 0 ? record : { ...record, lockHolder: undefined });
   }
 
   #replace(kind: EffectKind, key: string, record: ReferenceRecord): void {
