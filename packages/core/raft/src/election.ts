@@ -56,8 +56,13 @@ export function tickElection(state: RaftState, mayHaveUnread: boolean): void {
   askWhetherGone(state, memberIds(log.configuration));
 }
 
-/** Counts a follower's repeated stalls as its leader's silence. */
+/**
+ * Counts a follower's repeated stalls as its leader's silence. Any stall counts towards the time
+ * of acknowledgements, or the peers' disks would seem faster than this node's.
+ */
 export function handleStall(state: RaftState, droppedTicks: number): void {
+  if (state.votes.isOpen) state.campaignStallTicks += droppedTicks;
+  for (const progress of state.progress.values()) progress.noteStall(droppedTicks);
   if (state.role !== 'follower' || state.leaderId === 0 || state.paused.has(state.leaderId)) return;
   // The leader may have been heard after this stall.
   if (state.leaderSilentTicks === 0) return;

@@ -146,8 +146,8 @@ export class Progress {
   }
 
   /** Sets a new leader's estimates. Its election has taken a round trip and a voter's sync. */
-  expect(electionTicks: number, gapTicks: number): void {
-    this.ackTicks = electionTicks;
+  expect(electionTicks: number, stallTicks: number, gapTicks: number): void {
+    this.ackTicks = electionTicks + stallTicks;
     this.#electionTicks = electionTicks;
     this.#trialTicksLeft = 2 * electionTicks;
     this.#gap = new ResponseGap(this.#heartbeatTicks, gapTicks);
@@ -246,6 +246,10 @@ export class Progress {
     this.silentTicks += 1;
     this.appendSilentTicks += 1;
     this.probeTicks += 1;
+  }
+
+  noteStall(droppedTicks: number): void {
+    this.#timedTicks += droppedTicks;
   }
 
   /**

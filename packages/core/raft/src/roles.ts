@@ -60,6 +60,7 @@ export function becomeCandidate(state: RaftState, isTransfer: boolean): void {
   state.votedFor = state.config.replicaId;
   state.leaderId = 0;
   state.campaignTicks = 0;
+  state.campaignStallTicks = 0;
   state.tieBreakRounds = Math.min(Math.max(1, 2 * state.preVoteRound - 1), TIE_BREAK_ROUNDS_MAX);
   state.isTransferCampaign = isTransfer;
   resetElectionTimer(state);
@@ -83,7 +84,7 @@ export function becomeLeader(state: RaftState): void {
   state.progress.clear();
   syncProgress(state);
   for (const progress of state.progress.values()) {
-    progress.expect(state.campaignTicks, state.responseGap.ticks);
+    progress.expect(state.campaignTicks, state.campaignStallTicks, state.responseGap.ticks);
   }
 }
 

@@ -162,6 +162,8 @@ export interface RaftState {
   readonly votes: Tally;
   /** Ticks since this replica last became a candidate, until the election is decided. */
   campaignTicks: number;
+  /** The ticks that it has dropped in stalls since then. */
+  campaignStallTicks: number;
   isTransferCampaign: boolean;
   /** How many of this replica's elections have timed out since it last knew a leader. */
   timedOutElections: number;
@@ -273,6 +275,7 @@ export function createState(config: RaftConfig, restored: RestoredState): RaftSt
     preVotes: new Tally(),
     votes: new Tally(),
     campaignTicks: 0,
+    campaignStallTicks: 0,
     isTransferCampaign: false,
     timedOutElections: 0,
     abandonedTicks: 0,

@@ -94,6 +94,13 @@ const mutants: readonly Mutant[] = [
     put: 'Infinity',
   },
   {
+    name: 'own-stalls-untimed',
+    breaks: 'a leader that drops ticks takes equally slow disks for faster ones',
+    test: 'keeps a leader whose own stalls could make equally slow disks look faster',
+    find: 'progress.noteStall(droppedTicks);',
+    put: 'progress.noteStall(0);',
+  },
+  {
     name: 'transfer-time-fixed',
     breaks: 'a leader transfer over a slow link always times out',
     test: 'gives a slow target the time of its acknowledgements',

@@ -31,6 +31,9 @@ it('keeps a leader if all disks are slower than a stall', () =>
 it('keeps a healthy leader whose followers stall for longer than any timeout', () =>
   check({ slowness: [{}, ...all({ waitMs: 2_000 }, 2)] }));
 
+it('keeps a leader whose own stalls could make equally slow disks look faster', () =>
+  check({ slowness: all({ syncMs: 3_000, waitMs: 200, iterations: 2 }, 5) }));
+
 it('acknowledges writes to an SDK that waits longer for each than for a silent connection', () =>
   check({ slowness: all({ syncMs: 7_000 }) }));
 
