@@ -195,7 +195,8 @@ function commandErrorOf(error: unknown, endpoints: readonly string[]): unknown {
   const exitCode = exitCodeOf(code, error.outcome !== 'notCommitted');
   const hint =
     exitCode === exitCodes.unknownOutcome
-      ? '; the change may have been applied or may still be in progress, see cashe members and cashe groups'
+      ? '; the change may have been applied or may still be in progress, ' +
+        'see cashe members and cashe groups'
       : '';
   const endpoint = (isRpc && cause.endpoint) || endpoints.join(', ');
   const message = `${endpoint}: ${withTlsHint(reason)}${hint}`;

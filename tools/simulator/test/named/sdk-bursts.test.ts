@@ -104,7 +104,7 @@ const sessionOf = (key: string, bytes = 10_000): string =>
   Array.from({ length: bytes / 100 }, (_, at) => `${key}${at}`.padEnd(100)).join('');
 
 /** These are listed in docs/reference/guarantees.md#what-a-call-waits-for. */
-const exemptMethods = ['clear', 'lock', 'withLock', 'elect'];
+const exemptMethods = ['clear', 'lock', 'tryLock', 'withLock', 'elect', 'register'];
 const isExempt = (flags: string): boolean => /t/i.test(flags);
 const withoutBatches =
   'constructor commands watch subscribe followElected scope stats status onStatus close ' +

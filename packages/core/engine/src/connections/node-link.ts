@@ -254,8 +254,8 @@ export class NodeLink {
 
   /**
    * Detects a connection that has stopped responding. Its requests are retried elsewhere if
-   * `hasAlternative` returns true, and it is closed at the `SilenceLimit`. Until then it stays open:
-   * its node may only be slow, and its response may prove that a write did not run.
+   * `hasAlternative` returns true, and it is closed at the `SilenceLimit`. Until then it stays
+   * open: its node may only be slow, and its response may prove that a write did not run.
    */
   sweep(nowMs: number, hasAlternative: () => boolean): void {
     if (this.#state.kind !== 'ready') return;

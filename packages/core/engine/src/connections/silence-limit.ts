@@ -1,7 +1,7 @@
 /**
  * How long a client keeps a silent connection open. If every commit takes longer than that, no
- * response ever arrives, whatever the caller's timeout. So the limit doubles whenever it has cut off
- * a request that still had time, until the connections have responded promptly for a while.
+ * response ever arrives, whatever the caller's timeout. So the limit doubles whenever it has cut
+ * off a request that still had time, until the connections have responded promptly for a while.
  */
 import type { CoreOptions } from '../options.js';
 
