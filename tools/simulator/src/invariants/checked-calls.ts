@@ -10,8 +10,13 @@ import { type CancelSignal, NodeCalls } from '@cashe/host';
  */
 const LATE_CHECKS_MAX = 10;
 
+/** The transport waits this long past a deadline, by a clock that may be half as fast. */
+const FORWARD_GRACE_MS = 1_000;
+
 interface Wait {
   readonly what: string;
+  /** The time that the call gets in addition once this node has lost the group's leadership. */
+  forwarding?: { readonly group: number; readonly ms: number } | undefined;
   /** Set to the cancellation time if the caller cancels. */
   deadlineMs: number;
   lateChecks: number;
@@ -40,6 +45,10 @@ export class CheckedCalls extends NodeCalls {
   overdue(): string | undefined {
     const nowMs = this.deadlineClockMs();
     for (const wait of this.#waits) {
+      if (wait.forwarding !== undefined && !this.#leads(wait.forwarding.group)) {
+        wait.deadlineMs += wait.forwarding.ms;
+        wait.forwarding = undefined;
+      }
       if (wait.deadlineMs > nowMs) continue;
       wait.lateChecks += 1;
       if (wait.lateChecks > LATE_CHECKS_MAX) return wait.what;
@@ -55,7 +64,11 @@ export class CheckedCalls extends NodeCalls {
   override admin(...[call, origin, remainingMs, done, signal]: Admin): void {
     const what = `${call.kind} of ${origin.principal}`;
     const group = call.kind === 'transferLeadership' ? call.group : 0;
-    const onResponse = this.#leads(group) ? this.#wait(what, remainingMs, done, signal) : done;
+    // A deposed leader forwards the call to its successor.
+    const forwarding = { group, ms: remainingMs + 2 * FORWARD_GRACE_MS };
+    const onResponse = this.#leads(group)
+      ? this.#wait(what, remainingMs, done, signal, forwarding)
+      : done;
     super.admin(call, origin, remainingMs, onResponse, signal);
   }
 
@@ -77,8 +90,9 @@ export class CheckedCalls extends NodeCalls {
     remainingMs: number,
     done: (response: Reply) => void,
     signal?: CancelSignal,
+    forwarding?: Wait['forwarding'],
   ): (response: Reply) => void {
-    const wait = { what, deadlineMs: this.#clock.nowMs() + remainingMs, lateChecks: 0 };
+    const wait = { what, forwarding, deadlineMs: this.#clock.nowMs() + remainingMs, lateChecks: 0 };
     this.#waits.add(wait);
     const left = (): void => {
       wait.deadlineMs = this.#clock.nowMs();
