@@ -145,9 +145,8 @@ export class Operator {
     } else if (isLate && (this.#isSplitDue(leader, records) || this.#isMergeDue(leader, records))) {
       // Splits and merges wait for pending replica moves, which a full shard may block.
       this.#letEvict(leader);
-    } else if (isLate && lacksRoomForMove(leader, nodes)) {
-      this.#enableEviction(leader);
     }
+    if (isLate && lacksRoomForMove(leader, nodes)) this.#enableEviction(leader);
     for (const node of nodes) {
       if (node.isUp) this.#endIfCutOff(node, records);
       else if (!isPermanentlyRemoved(node, records)) this.#bringIn(node, leader, records);
