@@ -232,6 +232,13 @@ export class Splits {
       done(rejection(Code.BUSY, `${message}: retry later`));
       return;
     }
+    // A new shard without a majority could neither start, nor replace a node that stays away.
+    const able = this.#ableNodes().filter(({ nodeUid }) => nodeUids.includes(nodeUid));
+    if (2 * able.length <= nodeUids.length) {
+      const message = `too many nodes of shard ${group} are leaving or not responding`;
+      done(rejection(Code.BUSY, `${message}: retry later`));
+      return;
+    }
     const shard = [...this.#parts.replicas()].find((one) => one.group === group)?.store;
     const request = { ...call, group, into: this.#partCount(call) };
     const tooLarge = copyError(store, shard, request, this.#parts.memory);

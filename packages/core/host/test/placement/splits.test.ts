@@ -8,7 +8,7 @@ import { leaderOf, replicaOf } from '../support/groups.js';
 import { HostClient, set } from '../support/host-client.js';
 import { HostCluster } from '../support/host-cluster.js';
 import { groupsAt, listed, untilBalanced } from '../support/moves.js';
-import { checkSlots, groupsOf, split, untilSplit } from '../support/splits.js';
+import { admin, checkSlots, groupsOf, split, untilSplit } from '../support/splits.js';
 
 const KEYS = Array.from({ length: 300 }, (_, at) => `key${at}`);
 
@@ -132,4 +132,20 @@ describe('the shard chosen for an automatic split', () => {
     expect(groupToSplit(two, 4, 3)).toBe(2);
     expect(groupToSplit(two, 2, 1)).toBeUndefined();
   });
+});
+
+it('rejects a split whose new shard would lack a majority', async () => {
+  const sim = await filled();
+  await split(sim, await leaderOf(sim, 0), 0, 2);
+  await untilSplit(sim, 3);
+  const leader = await leaderOf(sim, 0);
+  const [lost, leaving] = sim.nodes.filter((node) => node !== leader);
+  // The removal begins while the lost node still looks alive, and so leaves shard 1 two nodes.
+  lost.crash();
+  await admin(sim, leader, { kind: 'removeMember', nodeId: leaving.nodeId, replace: false });
+  expect(await split(sim, leader, 1)).toMatchObject({
+    code: Code.BUSY,
+    message: expect.stringContaining('too many nodes of shard 1 are leaving or not responding'),
+  });
+  expect(groupsOf(sim).split).toBeUndefined();
 });
