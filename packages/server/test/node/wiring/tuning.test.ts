@@ -37,7 +37,9 @@ function connected(): Promise<Socket> {
 describe('a node', () => {
   it('uses the configured WAL segment size', () => {
     const wal = join(directory, 'data/wal');
-    const sizes = readdirSync(wal).map((name) => statSync(join(wal, name)).size);
+    // The next segment is being prepared under another name, which may be gone at any moment.
+    const segments = readdirSync(wal).filter((name) => name.endsWith('.wal'));
+    const sizes = segments.map((name) => statSync(join(wal, name)).size);
     expect(Math.max(...sizes)).toBe(32 * 1024 * 1024);
   });
 
