@@ -273,10 +273,13 @@ function liveRecords({ capacity, list, locks, records }: Engine): number[] {
 function checkLimits(capacity: Capacity, settings: Settings, minimums: number): void {
   const { chargedBytes: bytes, chargedEntries: entries, ttls } = capacity;
   const { bytesMax, entriesMax, eviction } = settings;
-  // Keys with a TTL may exceed the limits by their share. A touch that adds one to them ends the
-  // share, and the next entry evicts the excess.
-  const share = capacity.hasTtlShare && capacity.evictsOnlyTtls ? 1 / 2 : 0;
-  if (share > 0 && capacity.isWithin) return;
+  // Keys with a TTL may exceed the limits by their share.
+  const hasShare = capacity.hasTtlShare && capacity.evictsOnlyTtls;
+  if (hasShare && capacity.isWithin) return;
+  // A touch can give one key too many a TTL. The excess then stays until the next entry evicts it.
+  const fitsPinned =
+    capacity.pinnedBytes <= bytesMax && (entriesMax === 0 || capacity.pinnedEntries <= entriesMax);
+  const share = hasShare && fitsPinned ? 1 / 2 : 0;
   // Under `noeviction` a touch may add a TTL to a full cache, so TTL overhead may exceed the limit.
   const excess = eviction === 'noeviction' ? TTL_BYTES * ttls : share * capacity.reserveBytes;
   const bytesMin = Math.min(bytesMax, shardBytesMin(settings.valueBytesMax));
