@@ -24,7 +24,7 @@ export { Hash64 } from './digest/hash.js';
 export type { KeyEvent, KeyListener } from './engine/key-listener.js';
 export { PageMemory } from './engine/page-memory.js';
 export { StateMachineError } from './error.js';
-export { checkInvariants } from './invariants.js';
+export { checkInvariants, type StorePast } from './invariants.js';
 export {
   BANNED_MAX,
   EVICTIONS_PER_ENTRY_MAX,

@@ -30,11 +30,17 @@ import type { SessionTable } from './sessions/session-table.js';
 import { Store } from './store.js';
 import type { StateMachine } from './types.js';
 
-/**
- * Throws a StateMachineError that names the first invariant that does not hold. `merges` is the
- * number of merges that the cluster has begun.
- */
-export function checkInvariants(machine: StateMachine, merges: number = 0): void {
+/** What a store does not record, although it decides how far the store may exceed its limits. */
+export interface StorePast {
+  /** The number of merges that the cluster has begun. */
+  readonly merges?: number;
+  /** Whether Redis commands have run. Only they may use the consumers' reserve. */
+  readonly hasCommands?: boolean;
+}
+
+/** Throws a StateMachineError that names the first invariant that does not hold. */
+export function checkInvariants(machine: StateMachine, past: StorePast = {}): void {
+  const { merges = 0, hasCommands = false } = past;
   if (!(machine instanceof Store))
     throw new StateMachineError('the state machine was not created by @cashe/store');
   const settings = machine.settings();
@@ -48,7 +54,10 @@ export function checkInvariants(machine: StateMachine, merges: number = 0): void
   const hasGrant = machine.slots.state.grant !== undefined;
   // A shard's limits have a minimum, so two tiny shards can hold more than their merged one gets.
   const minimums = isKept || machine.slots.state.reshard === undefined ? 0 : 2 * merges;
-  if (!hasGrant && (isStrict || isKept)) checkLimits(machine.engine.capacity, settings, minimums);
+  const mayUseReserve = hasCommands && settings.eviction !== 'lru';
+  if (!hasGrant && (isStrict || isKept)) {
+    checkLimits(machine.engine.capacity, settings, minimums, mayUseReserve ? 1 : 0);
+  }
   checkSessions(machine.sessions, hasInitialSettings ? settings : undefined);
   checkSlots(machine);
   const { nodeId, nodeUid } = { nodeId: new Set<string>(), nodeUid: new Set<string>() };
@@ -270,7 +279,12 @@ function liveRecords({ capacity, list, locks, records }: Engine): number[] {
   return live;
 }
 
-function checkLimits(capacity: Capacity, settings: Settings, minimums: number): void {
+function checkLimits(
+  capacity: Capacity,
+  settings: Settings,
+  minimums: number,
+  reserves: number,
+): void {
   const { chargedBytes: bytes, chargedEntries: entries, ttls } = capacity;
   const { bytesMax, entriesMax, eviction } = settings;
   // Keys with a TTL may exceed the limits by their share.
@@ -283,8 +297,9 @@ function checkLimits(capacity: Capacity, settings: Settings, minimums: number): 
   // Under `noeviction` a touch may add a TTL to a full cache, so TTL overhead may exceed the limit.
   const excess = eviction === 'noeviction' ? TTL_BYTES * ttls : share * capacity.reserveBytes;
   const bytesMin = Math.min(bytesMax, shardBytesMin(settings.valueBytesMax));
-  holds('bytesMax is respected', bytes - excess <= bytesMax + minimums * bytesMin);
-  const entriesExcess = minimums + share * capacity.reserveEntries;
+  const allowed = bytesMax + minimums * bytesMin + reserves * capacity.reserveBytes;
+  holds('bytesMax is respected', bytes - excess <= allowed);
+  const entriesExcess = minimums + (share + reserves) * capacity.reserveEntries;
   holds('entriesMax is respected', entriesMax === 0 || entries <= entriesMax + entriesExcess);
 }
 

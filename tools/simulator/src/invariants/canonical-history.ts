@@ -7,7 +7,7 @@
 import { crc32 } from 'node:zlib';
 import type { PeerMessage } from '@cashe/host';
 import { Raft, type RaftStatus } from '@cashe/raft';
-import { checkInvariants } from '@cashe/store';
+import { checkInvariants, type StorePast } from '@cashe/store';
 import { replicaName } from '../node/members.js';
 import type { Replica, SimulatedNode } from '../node/simulated-node.js';
 import { fail, SimulationFailure } from '../run/failure.js';
@@ -136,12 +136,12 @@ export class CanonicalHistory {
   }
 
   /** Checks the store's invariants on all replicas. Expensive: scans the whole state machine. */
-  checkStores(nodes: readonly SimulatedNode[], merges: number): void {
+  checkStores(nodes: readonly SimulatedNode[], past: StorePast): void {
     for (const node of nodes) {
       const replica = node.replicaOf(this.#group);
       if (replica === undefined) continue;
       try {
-        checkInvariants(replica.store, merges);
+        checkInvariants(replica.store, past);
       } catch (error) {
         const text = `${this.#name(node)}: ${(error as Error).message}`;
         throw new SimulationFailure('safety', text, error);

@@ -162,7 +162,8 @@ export class Groups {
     for (const { canon } of this.all) canon.checkReplicas(nodes);
   }
 
-  checkStores(nodes: readonly SimulatedNode[]): void {
-    for (const { canon } of this.all) canon.checkStores(nodes, this.coverage.mergesBegun);
+  checkStores(nodes: readonly SimulatedNode[], hasCommands: boolean = false): void {
+    const past = { merges: this.coverage.mergesBegun, hasCommands };
+    for (const { canon } of this.all) canon.checkStores(nodes, past);
   }
 }

@@ -266,12 +266,17 @@ export class Simulation implements World {
     return this.until(isDone, withinMs, what);
   }
 
+  #checkStores(): void {
+    const { blockingClients, commandClients, spanClients } = this.swarm;
+    this.groups.checkStores(this.nodes, blockingClients + commandClients + spanClients > 0);
+  }
+
   /** Final checks: all replicas must converge and the whole client history must be valid. */
   async verify(records: readonly CallRecord[]): Promise<void> {
     const hasConverged = (): boolean => this.hasConverged();
     await this.#whileCloser(hasConverged, CONVERGENCE_WITHIN_MS, () => 'convergence');
     this.groups.checkReplicas(this.nodes);
-    this.groups.checkStores(this.nodes);
+    this.#checkStores();
     this.groups.checkDeleted();
     checkNotCommitted(records, this.groups);
     this.#checkHistory();
@@ -355,7 +360,7 @@ export class Simulation implements World {
         this.#nextCheck = this.time.events + CHECK_EVENTS * this.nodes.length * this.groups.count;
         this.groups.checkReplicas(this.nodes);
       }
-      if (this.time.events % STORE_CHECK_EVENTS === 0) this.groups.checkStores(this.nodes);
+      if (this.time.events % STORE_CHECK_EVENTS === 0) this.#checkStores();
       if (this.#failure !== undefined) throw this.#failure;
     }
   }

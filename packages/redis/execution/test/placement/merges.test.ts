@@ -376,7 +376,7 @@ describe('memory during a merge', () => {
     await sim.time.run(1_000);
     const { store } = replicaOf(first, 1);
     expect([store.keyCount(), store.isWithinLimits()]).toEqual([2, false]);
-    checkInvariants(store, 1);
+    checkInvariants(store, { merges: 1 });
     expect(() => checkInvariants(store)).toThrow('entriesMax is respected');
   });
 
