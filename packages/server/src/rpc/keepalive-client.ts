@@ -1,19 +1,19 @@
 /**
  * A gRPC client that ends its calls when the peer stops responding. The keepalive of grpc-js cannot
- * be used: it would also close the connection during an announced pause of either node.
+ * be used: it would also close the connection during an announced pause of either node, and when a
+ * ping waits behind the data on a narrow link.
  */
 import type { Scheduler, TimerHandle } from '@cashe/host';
+import { RaftService } from '@cashe/proto';
 import {
   type CallProperties,
   type ChannelCredentials,
   type ChannelOptions,
   Client,
-  type StatusObject,
   status,
 } from '@grpc/grpc-js';
+import { type OutgoingStream, openStream } from './service.js';
 
-/** No release implements this method. Its UNIMPLEMENTED status shows that the peer is alive. */
-const PING_PATH = '/cashe.raft.v1.Raft/Ping';
 const CHECKS_PER_INTERVAL = 4;
 const EMPTY = Buffer.alloc(0);
 
@@ -24,15 +24,16 @@ interface Keepalive {
   isPeerPaused(): boolean;
 }
 
-type Call = CallProperties<unknown, unknown>['call'];
+type NewCall = CallProperties<unknown, unknown>;
 
 export class KeepaliveClient extends Client {
   readonly #keepalive: Keepalive;
-  readonly #calls: Set<Call>;
+  readonly #calls = new Set<NewCall['call']>();
   readonly #timer: TimerHandle;
+  #pings: OutgoingStream | undefined;
   /**
-   * The time since the last ping was sent or returned. It is counted in checks, so that a pause of
-   * this node counts as one check.
+   * The time since the last ping or sign of life. It is counted in checks, so that a pause of this
+   * node counts as one check.
    */
   #waitedMs = 0;
   #isPinging = false;
@@ -43,17 +44,10 @@ export class KeepaliveClient extends Client {
     options: ChannelOptions,
     keepalive: Keepalive,
   ) {
-    const calls = new Set<Call>();
     super(target, credentials, {
       ...options,
-      callInvocationTransformer: (properties) => {
-        const { call } = properties;
-        calls.add(call);
-        call.on('status', (_: StatusObject) => calls.delete(call));
-        return properties;
-      },
+      callInvocationTransformer: (call) => this.#track(call),
     });
-    this.#calls = calls;
     this.#keepalive = keepalive;
     const checkMs = keepalive.intervalMs / CHECKS_PER_INTERVAL;
     this.#timer = keepalive.scheduler.every(checkMs, () => this.#check(checkMs));
@@ -61,7 +55,18 @@ export class KeepaliveClient extends Client {
 
   override close(): void {
     this.#timer.cancel();
+    this.#pings?.cancel();
     super.close();
+  }
+
+  #track(properties: NewCall): NewCall {
+    const { call, methodDefinition } = properties;
+    if (methodDefinition.path === RaftService.ping.path) return properties;
+    // The stream of pings must be open before data can queue ahead of it.
+    if (methodDefinition.requestStream) this.#pings ??= this.#openPings();
+    this.#calls.add(call);
+    call.on('status', () => this.#calls.delete(call));
+    return properties;
   }
 
   #check(elapsedMs: number): void {
@@ -76,12 +81,24 @@ export class KeepaliveClient extends Client {
   }
 
   #ping(): void {
-    const same = (bytes: Buffer): Buffer => bytes;
     this.#isPinging = true;
     this.#waitedMs = 0;
-    this.makeUnaryRequest(PING_PATH, same, same, EMPTY, () => {
+    this.#pings ??= this.#openPings();
+    this.#pings.write(EMPTY);
+  }
+
+  #openPings(): OutgoingStream {
+    const onResponse = (): void => {
       this.#isPinging = false;
       this.#waitedMs = 0;
+    };
+    const pings = openStream(this, 'ping');
+    pings.on('data', onResponse);
+    pings.on('error', () => undefined); // The 'status' event follows.
+    pings.on('status', () => {
+      this.#pings = undefined;
+      onResponse();
     });
+    return pings;
   }
 }

@@ -51,7 +51,7 @@ export interface TransportLimits extends ConnectionLimits {
   readonly snapshotWriteAheadChunksMax: number;
   readonly snapshotsIncomingMax: number;
   readonly snapshotsOutgoingMax: number;
-  /** A snapshot transfer is aborted after this long without progress. */
+  /** The follower aborts a snapshot transfer after this long without a new chunk. */
   readonly snapshotIdleMsMax: number;
   /** The follower gives up a fully received snapshot after this long without progress. */
   readonly snapshotFinishMsMax: number;

@@ -15,6 +15,7 @@ import { raftPortText } from '../net/tls-acceptor.js';
 import { TrafficGuard, type TrafficRejection } from '../net/traffic-guard.js';
 import type { TransportOptions } from './options.js';
 import { peerPortTls } from './peer-tls.js';
+import { PingServer } from './ping-server.js';
 import { type RawRaftServer, rawRaftService } from './service.js';
 
 /**
@@ -27,14 +28,18 @@ const PEER_AGE_FACTOR = 1.5;
 export class PeerServer {
   readonly #options: TransportOptions;
   readonly #server: Server;
+  readonly #pings: PingServer;
   /** The methods that bypass grpc-js, by path. */
   readonly #direct: ReadonlyMap<string | undefined, (call: DirectCall) => void>;
   #listener: ListeningPort | undefined;
 
-  constructor(options: TransportOptions, { appendEntries, forward, ...service }: RawRaftServer) {
+  constructor(options: TransportOptions, handlers: Omit<RawRaftServer, 'ping'>) {
+    const { appendEntries, forward, ...service } = handlers;
+    this.#pings = new PingServer(options);
     this.#direct = new Map([
       [rawRaftService.appendEntries.path, appendEntries],
       [rawRaftService.forward.path, forward],
+      [rawRaftService.ping.path, (call) => this.#pings.accept(call)],
     ]);
     this.#options = options;
     const { limits } = options;
@@ -97,7 +102,8 @@ export class PeerServer {
       serve: (stream, headers) => {
         const accept = this.#direct.get(headers[':path']);
         if (accept === undefined) return rejectClientCall(stream, headers[':path']);
-        countStream(this.#server, stream);
+        // Pings need no hello, so a connection with nothing else counts as idle.
+        if (headers[':path'] !== rawRaftService.ping.path) countStream(this.#server, stream);
         accept(new DirectCall(stream, limits.messageBytesMax));
         return true;
       },
@@ -110,6 +116,7 @@ export class PeerServer {
   /** Stops listening and closes connections. Any still open after `graceMs` are destroyed. */
   close(graceMs: number): Promise<void> {
     this.#listener?.close();
+    this.#pings.close();
     return new Promise((resolve) => {
       const timer = this.#options.scheduler.after(graceMs, () => {
         this.#server.forceShutdown();

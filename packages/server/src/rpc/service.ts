@@ -52,6 +52,7 @@ export interface RawRaftServer extends Record<MethodName, (...args: never[]) => 
   readonly dialBack: UnaryHandler;
   readonly relay: handleServerStreamingCall<Buffer, Buffer>;
   readonly publish: handleBidiStreamingCall<Buffer, Buffer>;
+  readonly ping: (call: DirectCall) => void;
 }
 
 type MethodName = keyof typeof RaftService;
@@ -85,11 +86,12 @@ export const rawRaftService: Readonly<Record<MethodName, MethodDefinition<Buffer
   dialBack: raw('dialBack'),
   relay: raw('relay'),
   publish: raw('publish'),
+  ping: raw('ping'),
 };
 
 export function openStream(
   client: Client,
-  name: 'appendEntries' | 'forward' | 'publish',
+  name: 'appendEntries' | 'forward' | 'publish' | 'ping',
 ): OutgoingStream {
   return client.makeBidiStreamRequest(RaftService[name].path, same, same);
 }

@@ -1,5 +1,5 @@
 import { CodecError } from '@cashe/codec';
-import type { SnapshotSource, TimerHandle } from '@cashe/host';
+import type { SnapshotSource } from '@cashe/host';
 import { type PeerHello, InstallSnapshotResponse as Reply } from '@cashe/proto';
 import type { InstallSnapshotRequest, InstallSnapshotResponse } from '@cashe/raft';
 import type { Client, ServiceError } from '@grpc/grpc-js';
@@ -23,38 +23,32 @@ interface SnapshotTransfer {
   readonly done: (response: InstallSnapshotResponse | undefined) => void;
 }
 
-/** The number of progress checks per idle timeout. */
-const CHECKS_PER_TIMEOUT = 4;
-
 /**
  * Streams one snapshot over a dedicated connection, so that it cannot delay other messages. For
  * backpressure, it reads only a few chunks ahead of what the stream has sent.
+ *
+ * It has no timeout: the follower ends the call if the transfer or the restore makes no progress,
+ * and the connection's keepalive ends it if the follower is gone.
  */
 export class SnapshotSender {
   readonly #options: TransportOptions;
   readonly #transfer: SnapshotTransfer;
   readonly #client: Client;
   readonly #stream: OutgoingUpload;
-  readonly #checks: TimerHandle;
   #headSent = false;
   #offset = 0;
   #aheadChunks = 0;
   #reading = false;
   #wroteAll = false;
   #ended = false;
-  /** Progress checks since a chunk was last sent. */
-  #idleChecks = 0;
 
   constructor(options: TransportOptions, transfer: SnapshotTransfer) {
     this.#options = options;
     this.#transfer = transfer;
-    const { limits, scheduler } = options;
     const { nodeId, target } = transfer;
     this.#client = createPeerClient(target, options, { nodeId });
     this.#stream = openUpload(this.#client, (error, bytes) => this.#onResponse(error, bytes));
     this.#stream.on('error', () => undefined); // The upload callback gets the same error.
-    const every = limits.snapshotIdleMsMax / CHECKS_PER_TIMEOUT;
-    this.#checks = scheduler.every(every, () => this.#check());
   }
 
   start(): void {
@@ -93,21 +87,12 @@ export class SnapshotSender {
       return;
     }
     this.#wroteAll = true;
-    // A restore may take any time. The follower ends the call if it makes no progress, and the
-    // connection's keepalive ends it if the follower is gone.
     this.#stream.end();
   }
 
   #onWritten(): void {
     this.#aheadChunks--;
-    this.#idleChecks = 0;
     this.#read();
-  }
-
-  #check(): void {
-    this.#idleChecks++;
-    if (this.#idleChecks > CHECKS_PER_TIMEOUT && !this.#wroteAll)
-      this.abort('the snapshot transfer stalled');
   }
 
   #onResponse(error: ServiceError | null, bytes: Buffer | undefined): void {
@@ -128,7 +113,6 @@ export class SnapshotSender {
   #end(response: InstallSnapshotResponse | undefined, reason: string): void {
     if (this.#ended) return;
     this.#ended = true;
-    this.#checks.cancel();
     if (response === undefined) {
       const { nodeId, group } = this.#transfer;
       this.#options.logger.warn('snapshot not delivered', { nodeId, group, reason });

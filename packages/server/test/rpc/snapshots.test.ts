@@ -1,12 +1,19 @@
 import { createHash } from 'node:crypto';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { FORMAT_VERSION } from '@cashe/codec';
-import type { SnapshotSink, SnapshotSource } from '@cashe/host';
+import type { Scheduler, SnapshotSink, SnapshotSource } from '@cashe/host';
 import type { InstallSnapshotRequest } from '@cashe/raft';
 import { Client, credentials, type ServiceError, status } from '@grpc/grpc-js';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { openUpload } from '../../src/rpc/service.js';
 import { encodeChunk, snapshotHead } from '../../src/rpc/snapshot-codec.js';
-import { type NodeOptions, type TestNode, TestNodes, until } from './support/nodes.js';
+import {
+  type NodeOptions,
+  realScheduler,
+  type TestNode,
+  TestNodes,
+  until,
+} from './support/nodes.js';
 
 const nodes = new TestNodes();
 afterEach(() => nodes.stopAll());
@@ -178,6 +185,61 @@ describe('a snapshot', () => {
     await until(() => sink.finished === 1, 'the end');
     two.transport.send(3, response);
     await until(() => results.length === 1, 'the response');
+  });
+
+  it('crosses a link so narrow that a ping waits behind it for many timeouts', async () => {
+    // The sender's keepalive makes one check for each slice that the link has carried.
+    const [SLICE, CHECK_MS] = [16 * 1024, GRACE_MS / 4];
+    const checks = new Set<() => void>();
+    const every: Scheduler['every'] = (ms, run) => {
+      if (ms !== CHECK_MS) return realScheduler.every(ms, run);
+      checks.add(run);
+      return { cancel: () => checks.delete(run) };
+    };
+    const receiverLimits = { keepaliveTimeoutMs: 9, snapshotIdleMsMax: GRACE_MS };
+    const two = await nodes.start(2, { groups: [3], limits: receiverLimits, isPaused: () => true });
+    const sockets: Socket[] = [];
+    let narrow: { from: Socket; to: Socket; responses: number } | undefined;
+    const link = createServer((from) => {
+      const to = connect(two.port, '127.0.0.1');
+      for (const end of [from, to]) sockets.push(end.on('error', () => undefined));
+      to.pipe(from);
+      if (sockets.length === 2) return void from.pipe(to);
+      const lane = { from, to, responses: 0 };
+      to.on('data', () => lane.responses++);
+      narrow = lane;
+    });
+    await new Promise<void>((resolve) => link.listen(0, '127.0.0.1', resolve).unref());
+    const one = await nodes.start(1, {
+      groups: [3],
+      limits: { keepaliveMs: GRACE_MS, keepaliveTimeoutMs: 1.5 * GRACE_MS },
+      scheduler: { ...realScheduler, every },
+      peerRoutes: new Map([['n2', `127.0.0.1:${(link.address() as AddressInfo).port}`]]),
+    });
+    const sink = new MemorySink();
+    two.handler.takeSnapshot = () => sink;
+    two.transport.setPeers([one.identity]);
+    one.transport.setPeers([two.identity]);
+    await until(() => one.handler.connected.length > 0, 'the connection');
+    checks.clear();
+    const results = sendTo(one, new MemorySource(MIB));
+    for (let carried = 0; sink.finished === 0 && results.length === 0; ) {
+      await new Promise(setImmediate);
+      const slice = narrow?.from.read(Math.min(SLICE, narrow.from.readableLength));
+      if (narrow === undefined || !slice) continue;
+      const { responses, to } = narrow;
+      to.write(slice);
+      carried += slice.length;
+      if (carried < SLICE) continue;
+      carried = 0;
+      await until(() => narrow?.responses !== responses, 'a sign of life');
+      for (const check of checks) check();
+    }
+    two.transport.send(3, response);
+    await until(() => results.length === 1, 'the response');
+    expect([results, sink.bytes]).toEqual([[true], MIB]);
+    for (const socket of sockets) socket.destroy();
+    link.close();
   });
 
   it('whose sender disappears is aborted after the write in flight', async () => {

@@ -61,6 +61,7 @@ export function peerSeeds(facts: SeedFacts): readonly MethodSeed[] {
         acknowledgedVersion: 1,
       },
     ],
+    ping: [{}, {}],
     appendEntries: appendMessages(hello),
     installSnapshot: snapshotMessages(place),
     forward: forwardMessages(hello, facts.nodeId),

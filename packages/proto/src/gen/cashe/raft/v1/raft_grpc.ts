@@ -35,6 +35,8 @@ import {
   InstallSnapshotResponse,
   IntroduceRequest,
   IntroduceResponse,
+  PingRequest,
+  PingResponse,
   PublishRequest,
   PublishResponse,
   RelayRequest,
@@ -176,6 +178,19 @@ export const RaftService = {
     responseSerialize: (value: DialBackResponse): Buffer => Buffer.from(DialBackResponse.encode(value).finish()),
     responseDeserialize: (value: Buffer): DialBackResponse => DialBackResponse.decode(value),
   },
+  /**
+   * Ping shows that its connection is alive. The receiver responds to each request, and also while
+   * other data arrives, behind which a request may be waiting. A status counts as a response.
+   */
+  ping: {
+    path: "/cashe.raft.v1.Raft/Ping" as const,
+    requestStream: true as const,
+    responseStream: true as const,
+    requestSerialize: (value: PingRequest): Buffer => Buffer.from(PingRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): PingRequest => PingRequest.decode(value),
+    responseSerialize: (value: PingResponse): Buffer => Buffer.from(PingResponse.encode(value).finish()),
+    responseDeserialize: (value: Buffer): PingResponse => PingResponse.decode(value),
+  },
 } as const;
 
 export interface RaftServer extends UntypedServiceImplementation {
@@ -216,6 +231,11 @@ export interface RaftServer extends UntypedServiceImplementation {
    * if most peers cannot.
    */
   dialBack: handleUnaryCall<DialBackRequest, DialBackResponse>;
+  /**
+   * Ping shows that its connection is alive. The receiver responds to each request, and also while
+   * other data arrives, behind which a request may be waiting. A status counts as a response.
+   */
+  ping: handleBidiStreamingCall<PingRequest, PingResponse>;
 }
 
 export interface RaftClient extends Client {
@@ -369,6 +389,13 @@ export interface RaftClient extends Client {
     options: Partial<CallOptions>,
     callback: (error: ServiceError | null, response: DialBackResponse) => void,
   ): ClientUnaryCall;
+  /**
+   * Ping shows that its connection is alive. The receiver responds to each request, and also while
+   * other data arrives, behind which a request may be waiting. A status counts as a response.
+   */
+  ping(): ClientDuplexStream<PingRequest, PingResponse>;
+  ping(options: Partial<CallOptions>): ClientDuplexStream<PingRequest, PingResponse>;
+  ping(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<PingRequest, PingResponse>;
 }
 
 export const RaftClient = makeGenericClientConstructor(RaftService, "cashe.raft.v1.Raft") as unknown as {
