@@ -5,7 +5,7 @@
 import { binaryOfReply } from '@cashe/codec';
 import { execAbort, WATCH_LOST } from '@cashe/commands';
 import { encodeError } from './error-replies.js';
-import { isHousekeeping } from './housekeeping.js';
+import { isHousekeeping, isWorkerTransaction } from './housekeeping.js';
 import { type DeferredCommand, PendingUnit } from './pending-unit.js';
 import type { PipelineOwner } from './pipeline-owner.js';
 
@@ -80,10 +80,11 @@ export class DueReplies {
 
   #write(unit: PendingUnit): void {
     const owner = this.#owner;
-    const hasFailed = unit.hasFailed || (unit.watches.length > 0 && unit.reply === LOST_WATCH);
-    const isFailure = hasFailed && unit.done === undefined && !unit.isMuted;
+    const hasLostWatch = unit.watches.length > 0 && unit.reply === LOST_WATCH;
+    const mayRepeat = hasLostWatch ? isWorkerTransaction : isHousekeeping;
+    const isFailure = (unit.hasFailed || hasLostWatch) && unit.done === undefined && !unit.isMuted;
     const reply = isFailure
-      ? owner.dueError(binaryOfReply(unit.reply!), isHousekeeping(unit.commands))
+      ? owner.dueError(binaryOfReply(unit.reply!), mayRepeat(unit.commands))
       : unit.reply!;
     this.#onWritten(unit);
     if (unit.before !== '') owner.write(unit.before);

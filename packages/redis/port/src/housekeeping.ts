@@ -28,6 +28,12 @@ export function isHousekeeping(commands: readonly CommandArgs[]): boolean {
   });
 }
 
+/** Whether Celery or RQ has sent a transaction. After a reconnect, they start again with WATCH. */
+export function isWorkerTransaction(commands: readonly CommandArgs[]): boolean {
+  const patterns = [CELERY_KEY, RQ_KEY, RQ_REGISTRY];
+  return commands.some(([, key = '']) => patterns.some((pattern) => pattern.test(key)));
+}
+
 export function isCeleryLock(key: Bytes | undefined): boolean {
   return key?.endsWith('unacked_mutex') === true;
 }

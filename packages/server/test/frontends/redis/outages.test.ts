@@ -121,11 +121,14 @@ it('fails the commands that have waited behind a request at its deadline', async
 });
 
 it.each([
-  [{}, ['+OK', '+OK', '+QUEUED', '-EXECABORT', '+OK']],
-  [disconnect, ['+OK', '+OK', '+QUEUED']],
-])('treats a lost watch as an outage, with %j', async (options, expected) => {
+  [{}, 'INCR a', ['+OK', '+OK', '+QUEUED', '-EXECABORT', '+OK']],
+  [{}, 'INCR rq:a', ['+OK', '+OK', '+QUEUED', '-EXECABORT', '+OK']],
+  [{}, 'ZADD rq:finished:default 1 job', ['+OK', '+OK', '+QUEUED']],
+  [{}, 'ZREM unacked_index tag', ['+OK', '+OK', '+QUEUED']],
+  [disconnect, 'INCR a', ['+OK', '+OK', '+QUEUED']],
+])('treats a lost watch as an outage, with %j and %s', async (options, line, expected) => {
   await start(options);
-  const replies = untilClosed(['WATCH a', 'MULTI', 'INCR a', 'EXEC']);
+  const replies = untilClosed(['WATCH a', 'MULTI', line, 'EXEC']);
   (await leader.next()).response(['*1\r\n$4\r\n1 0a\r\n']);
   (await leader.next()).response([`-${execAbort(WATCH_LOST)}\r\n`]);
   expect((await replies).map((reply) => `${reply}`.split(' ')[0])).toEqual(expected);
