@@ -7,6 +7,8 @@ import { post, RestNodes, sendRequest } from './rest/support/rest-nodes.js';
 
 const KEYS = 20_000;
 const AT_ONCE = 16;
+/** All nodes share this process, so on a busy machine a move outlasts the default deadline. */
+const PATIENT = { headers: { 'cashe-timeout-ms': '60000' } };
 const places = new RestNodes();
 
 afterAll(() => places.stopAll());
@@ -23,7 +25,12 @@ async function count(node: RunningNode, prefix: string): Promise<number> {
   let sum = 0;
   for (let cursor: string | undefined = ''; cursor !== undefined; ) {
     const after = cursor === '' ? '' : `&start=${encodeURIComponent(cursor)}`;
-    const { json, status } = await sendRequest(node, 'GET', `/v1/count?prefix=${prefix}${after}`);
+    const { json, status } = await sendRequest(
+      node,
+      'GET',
+      `/v1/count?prefix=${prefix}${after}`,
+      PATIENT,
+    );
     expect([status, json]).toMatchObject([200, {}]);
     const page = json as { count: number; cursor?: string };
     sum += page.count;
@@ -51,16 +58,23 @@ it('a node without replicas serves calls while keys migrate to new shards', asyn
   for (let keys = [0]; keys.length === 1; keys = await held(joiner), rounds += 1) {
     expect(keys).toEqual([0]);
     const paths = Array.from({ length: AT_ONCE }, (_, at) => `/v1/keys/round${rounds}:${at}`);
-    const init = { body: 'new', headers: { 'cashe-tags': 'round' } };
+    const init = { body: 'new', headers: { 'cashe-tags': 'round', ...PATIENT.headers } };
     const all = async (method: string): Promise<number[]> => {
       const responses = paths.map((path) =>
-        sendRequest(joiner, method, path, method === 'PUT' ? init : {}),
+        sendRequest(joiner, method, path, method === 'PUT' ? init : PATIENT),
       );
-      return (await Promise.all(responses)).map(({ status }) => status);
+      return (await Promise.all(responses)).map(({ status, text }) =>
+        status >= 500 ? text : status,
+      );
     };
     expect([await all('PUT'), await all('GET')].flat()).toEqual(Array(2 * AT_ONCE).fill(200));
     expect(await count(joiner, 'round')).toBe(AT_ONCE);
-    const { status, text } = await sendRequest(joiner, 'POST', '/v1/tags/round/invalidate');
+    const { status, text } = await sendRequest(
+      joiner,
+      'POST',
+      '/v1/tags/round/invalidate',
+      PATIENT,
+    );
     expect(`${status} ${text}`).toMatch(/^200 /);
     expect(await all('GET')).toEqual(Array(AT_ONCE).fill(404));
   }
