@@ -47,6 +47,11 @@ it('moves shards between the releases', async () => {
   for (const id of ['b', 'c']) await step(() => cluster.upgrade(id));
   await expectUpgraded(cluster, oldSdk);
   await pipelined();
+  // Key groups cannot change during a split.
+  await waitUntil('the end of the split', WAIT_MS, async () => {
+    const { waitsFor } = await listMembers(cluster.hand.place('a').client, WAIT_MS);
+    return waitsFor.length === 0 || undefined;
+  });
   await step(() => regroup('job:*'), CYCLE);
   expect(await spread()).toEqual(counted);
   await oldSdk.set('job:1', 'v');
