@@ -21,6 +21,8 @@ export class NodeClock implements Clock {
   /** The simulation's time and this clock's reading at the last rate change. */
   #sinceMs = 0;
   #localMs = 0;
+  /** The simulation time up to which a slow callback has already read the clock. */
+  #readUntilMs = 0;
   #wallOffsetMs = WALL_START_MS;
   #frozenWallMs: number | undefined;
   /** Total of all forward jumps of wall time, including the jump at the end of a freeze. */
@@ -36,6 +38,7 @@ export class NodeClock implements Clock {
 
   /** What this clock will read after `ms` more milliseconds of simulation time. */
   inMs(ms: number): number {
+    this.#readUntilMs = Math.max(this.#readUntilMs, this.#time.nowMs + ms);
     return this.nowMs() + ms * this.#rate;
   }
 
@@ -44,8 +47,8 @@ export class NodeClock implements Clock {
   }
 
   /** The time since the monotonic clock was paused, during which wall time goes on. */
-  #pausedMs(): number {
-    return this.#rate === 0 ? this.#time.nowMs - this.#sinceMs : 0;
+  #pausedMs(atMs: number = this.#time.nowMs): number {
+    return this.#rate === 0 ? atMs - this.#sinceMs : 0;
   }
 
   /**
@@ -53,6 +56,7 @@ export class NodeClock implements Clock {
    * time is unaffected.
    */
   restart(startMs: number, ownRate: number): void {
+    this.#readUntilMs = 0;
     this.#turnTo((this.#rate / this.#ownRate) * ownRate);
     const wallMs = this.#wallOffsetMs + this.nowMs();
     this.#ownRate = ownRate;
@@ -66,16 +70,18 @@ export class NodeClock implements Clock {
   }
 
   /** Total absolute drift that injected rate changes have caused. */
-  errorMs(): number {
-    const elapsedMs = this.#time.nowMs - this.#sinceMs;
+  errorMs(atMs: number = this.#time.nowMs): number {
+    const elapsedMs = Math.max(0, atMs - this.#sinceMs);
     return this.#errorMs + Math.abs(this.#rate - this.#ownRate) * elapsedMs;
   }
 
+  /** The rate applies only after the latest reading, or the clock could run backwards. */
   #turnTo(rate: number): void {
-    this.#errorMs = this.errorMs();
-    this.#wallOffsetMs += this.#pausedMs();
-    this.#localMs = this.nowMs();
-    this.#sinceMs = this.#time.nowMs;
+    const atMs = Math.max(this.#time.nowMs, this.#readUntilMs);
+    this.#errorMs = this.errorMs(atMs);
+    this.#wallOffsetMs += this.#pausedMs(atMs);
+    this.#localMs += (atMs - this.#sinceMs) * this.#rate;
+    this.#sinceMs = atMs;
     this.#rate = rate;
   }
 

@@ -36,6 +36,16 @@ describe('the clock of a node', () => {
     expect(clock.errorMs()).toBe(600);
   });
 
+  it('never runs backwards, even if it stops during a slow callback', () => {
+    const time = new VirtualTime();
+    const clock = new NodeClock(time);
+    const readMs = clock.inMs(100);
+    pass(time, 30);
+    clock.setRate(0);
+    pass(time, 120);
+    expect([clock.nowMs(), clock.errorMs()]).toEqual([readMs, 50]);
+  });
+
   it('keeps wall time across a restart and can jump or freeze it separately', () => {
     const time = new VirtualTime();
     const clock = new NodeClock(time);
