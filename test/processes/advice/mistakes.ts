@@ -153,6 +153,9 @@ export const mistakes: Record<string, Mistake> = {
     const node = await site.restart(id, ['--rejoin', site.seed(other)]);
     await node.logged('waiting', (line) => `${line.for}`.includes(`run cashe readmit ${id}`));
     await site.succeed(other, 'readmit', id);
+    await site.healthy();
+    // With --rejoin, the node would wait after its next removal instead of exiting.
+    await site.restart(id, [site.seed(other)]);
   },
 
   'a missing identity file': async (site, id, [other]) => {

@@ -154,6 +154,7 @@ describe.each([10, 200_000])('with values of %i bytes', (size) => {
       ...keyCalls(space),
       keys: [0, () => drain(space.keys())],
       entries: [0, () => drain(space.entries())],
+      live: [0, async () => (await space.live()).close()],
     };
     expect(uncounted(space, calls, 'namespace stats')).toEqual([]);
     await expectEntries(calls, fill(space));

@@ -22,7 +22,9 @@ const BURSTS = 16;
 const SEED_MS = 120_000;
 
 /** These wait for other clients, so they have no place in the order. */
-const waiting = 'lock withLock elect followElected watch subscribe commands.consume commands.work';
+const waiting =
+  'lock tryLock withLock elect followElected register watch subscribe ' +
+  'commands.consume commands.work';
 const withoutData =
   'constructor commands stats status onStatus close commands.constructor commands.with ' +
   'cached dependOn doNotCache addSource grpc admin';

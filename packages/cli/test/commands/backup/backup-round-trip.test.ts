@@ -140,13 +140,15 @@ it('restores and clears a key that begins with a byte order mark', async () => {
 
 it('restores a lock as a lock, but never over a current holder', async () => {
   const ttl = { ttlMs: HOUR_MS };
-  await Promise.all(['free', 'taken'].map((name) => source.cashe.lock(name, ttl)));
+  const held = await Promise.all(['free', 'taken'].map((name) => source.cashe.lock(name, ttl)));
   const current = await target.cashe.lock('taken', ttl);
   await command(source, 'backup', file);
   await command(target, 'restore', file, '--replace');
   await target.cashe.setMany(Array.from({ length: 2 * CAPACITY }, (_, n) => [`page:${n}`, 'x']));
   expect(await target.cashe.get('free')).toEqual(await source.cashe.get('free'));
   expect(await current.release()).toBe(true);
+  // A clear would leave these.
+  await Promise.all([...held.map((lock) => lock.release()), target.cashe.delete('free')]);
 });
 
 it('restores a backup whose entries have only the fields of the first releases', async () => {
