@@ -269,7 +269,8 @@ describe('a cache under lru', () => {
         const store = cluster.host.replicas.get(group)?.store;
         if (store) jest.spyOn(store, 'needsReorder').mockReturnValue(true);
       }
-      const responses = leave(sim.nodes[0], sim.nodes[3]);
+      // The shard's order is never restored, so it may hold up each of the three moves for 30 s.
+      const responses = leave(sim.nodes[0], sim.nodes[3], 120_000);
       while (responses.length === 0) {
         const sinceMs = sim.time.nowMs;
         expect(await fill('new', 0.001)).toHaveLength(1);
