@@ -56,6 +56,7 @@ export class SpanClient {
   constructor(world: World, name: string, core: Core) {
     this.#world = world;
     this.#name = name;
+    world.groups.spans.hasClients = true;
     this.#random = world.random.fork();
     this.#units = new SpanUnits(this.#random, world.swarm);
     const own: Partial<Core> = {

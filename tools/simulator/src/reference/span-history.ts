@@ -16,7 +16,7 @@ export class SpanHistory {
   readonly #versions = new Map<string, KeyVersion[]>();
   /** The shard and revision of each key's latest version, if a command has made it. */
   readonly #changes = new Map<string, string>();
-  #hasSource = false;
+  hasClients = false;
   readonly #byId = new Map<string, MultiKeyCall>();
   readonly #coverage: ShardCoverage;
   #clock = 0;
@@ -42,13 +42,11 @@ export class SpanHistory {
   /** The logged results of all other clients begin with the string that names their request. */
   hasResult(result: Uint8Array): boolean {
     const [first = '$'] = decodeCommandResult(result).replies;
-    // The source of a RENAME is set before its call is recorded, and a move of a TTL records none.
-    return this.calls.length > 0 || this.#hasSource ? !first.startsWith('$') : first === '+OK\r\n';
+    return this.hasClients && !first.startsWith('$');
   }
 
   /** A value ends with a space and the id of the call that wrote it. */
   changed({ key, kind, record, revision }: Effect, group: number): void {
-    this.#hasSource ||= key.startsWith(SOURCE_PREFIX);
     if (kind === 'restart' || kind === 'touch' || key.startsWith(SOURCE_PREFIX)) return;
     // Of a unit's writes to one key, only the last is ever visible.
     const change = kind === 'set' || kind === 'delete' ? `${group}/${revision}` : '';
