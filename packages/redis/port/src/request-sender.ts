@@ -485,12 +485,14 @@ export class RequestSender implements Caller, Request {
   #succeed(result: QueryResult): void {
     const { tracking } = this.#owner;
     this.#forgetRequest();
+    // A script is usually skipped for a blocked client that the same entry has woken. That client's
+    // pop must go first, or the resend would be evaluated and skipped again. It yields only once,
+    // because long pipelines get ahead of it too.
+    const yields = result.replies.length === 0 && this.#listener.usesScripts && !this.#isRepeated;
     if (this.isQuery) this.#report(result);
     else if (tracking !== undefined) tracking.afterWrite(() => this.#report(result));
-    else if (result.replies.length > 0) this.#report(result);
-    // A write is usually skipped for a blocked client that the same entry has woken. That client's
-    // pop must go first, or the resend would be evaluated and skipped again.
-    else setImmediate(() => this.#report(result));
+    else if (yields) setImmediate(() => this.#report(result));
+    else this.#report(result);
   }
 
   #report(result: QueryResult): void {

@@ -103,6 +103,24 @@ describe('a pipeline', () => {
     expect(await reply).toBe(2);
   });
 
+  it('lets a script go last after its first skip, and first after its second', async () => {
+    void (await start()).pipeline(...Array(3).fill('INCR long')).catch(() => undefined);
+    const names = (requests) => requests.map(({ lines }) => lines[0].split(' ').at(-1));
+    let long = await leader.next();
+    const reply = leader.connect().call('EVAL', 'return redis.call("incr", KEYS[1])', 1, 'short');
+    let short = await leader.next();
+    long.response([':1\r\n']);
+    short.response([]);
+    [long, short] = [await leader.next(), await leader.next()];
+    expect(names([long, short])).toEqual(['long', 'short']);
+    long.response([':2\r\n']);
+    short.response([]);
+    const resent = [await leader.next(), await leader.next()];
+    expect(names(resent)).toEqual(['short', 'long']);
+    for (const request of resent) request.response([':3\r\n']);
+    expect(await reply).toBe(3);
+  });
+
   it.each([
     ['a transaction', ['MULTI', 'PUBLISH c 1', 'EXEC']],
     ['a script', [['EVAL', "redis.call('publish', 'c', 1)", 0]]],
