@@ -318,7 +318,11 @@ describe('a snapshot', () => {
     const [one, two] = await pair(sink, { limits });
     const results = sendTo(one, new MemorySource(20 * MIB));
     await until(() => sink.release !== undefined, 'the first write');
-    await (who === 'sender' ? one : two).transport.stop(GRACE_MS);
+    let hasStopped = false;
+    void (who === 'sender' ? one : two).transport.stop(GRACE_MS).then(() => {
+      hasStopped = true;
+    });
+    await until(() => hasStopped, 'the shutdown');
     await until(() => results.length === 1, 'the sender to give up');
     expect(results).toEqual([false]);
   });
