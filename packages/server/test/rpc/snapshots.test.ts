@@ -200,8 +200,8 @@ describe('a snapshot', () => {
     const two = await nodes.start(2, { groups: [3], limits: receiverLimits, isPaused: () => true });
     const sockets: Socket[] = [];
     let narrow: { from: Socket; to: Socket; responses: number } | undefined;
-    const link = createServer((from) => {
-      const to = connect(two.port, '127.0.0.1');
+    const link = createServer({ noDelay: true }, (from) => {
+      const to = connect({ port: two.port, host: '127.0.0.1', noDelay: true });
       for (const end of [from, to]) sockets.push(end.on('error', () => undefined));
       to.pipe(from);
       if (sockets.length === 2) return void from.pipe(to);
