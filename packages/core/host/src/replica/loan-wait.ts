@@ -130,19 +130,20 @@ export class LoanWait {
   }
 
   /** A claim stands for the same memory when the size of a slot changes. */
-  #countIn(perNode: number): void {
+  #countIn(perNode: number, budget: number): void {
     if (perNode === this.#perNode) return;
     const factor = perNode / (this.#perNode || perNode);
     this.#perNode = perNode;
     this.#required *= factor;
     this.#useful *= factor;
     this.#mark *= factor;
-    this.#highest *= factor;
+    // Slots can grow in dozens of small steps, which must not each restart the wait.
+    this.#highest = Math.max(this.#highest * factor, budget);
   }
 
   #update(store: Shard, nowMs: number): void {
-    this.#countIn(store.slotsPerNode());
     const { budget } = store.slots;
+    this.#countIn(store.slotsPerNode(), budget);
     if (this.#heldAtMs === undefined && store.slotsNeeded() === 0) this.#emptyAtMs = nowMs;
     const idleMs = nowMs - this.#wantedAtMs;
     const hasGrown = Math.min(budget, store.slotsNeeded()) > this.#mark;

@@ -28,6 +28,14 @@ describe('a write that does not fit', () => {
     expect(wait.demand({ ...shard(50, 25), slotsPerNode: () => 512 }, 500).wanted).toBe(100);
   });
 
+  it('stops waiting if its budget only grows with the size of the slots', () => {
+    const wait = Object.assign(new LoanWait(), { reach: full });
+    const waits = [1024, 1020, 1016, 1012, 1008].map((perNode, at) =>
+      wait.holds({ ...shard(100), slotsPerNode: () => perNode }, added, 200, 600 * at),
+    );
+    expect(waits).toEqual([true, true, true, true, false]);
+  });
+
   it('stops waiting if the budget only moves back and forth', () => {
     expect(waitsAt([100, 80, 100, 80, 80, 80])).toEqual([true, true, true, true, false, false]);
   });
