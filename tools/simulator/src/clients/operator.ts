@@ -146,6 +146,7 @@ export class Operator {
       // Splits and merges wait for pending replica moves, which a full shard may block.
       this.#letEvict(leader);
     }
+    if (isLate && records.length === 1 && hasStrandedReplica(leader)) this.#addSpare(leader);
     if (isLate && lacksRoomForMove(leader, nodes)) this.#enableEviction(leader);
     for (const node of nodes) {
       if (node.isUp) this.#endIfCutOff(node, records);
@@ -194,8 +195,8 @@ export class Operator {
   }
 
   /**
-   * Adds one extra node to unblock a removal. A member that lost its disk cannot be removed while
-   * all other members are leaving, because no member would remain.
+   * Adds one extra node to unblock a removal or a move. A member that lost its disk cannot be
+   * removed while all other members are leaving, because no member would remain.
    */
   #addSpare(leader: SimulatedNode): void {
     if (this.#hasSpare) return;
@@ -229,6 +230,11 @@ export class Operator {
     this.#world.trace(() => `operator wipes ${node.nodeId}: all its known peers are gone`);
     node.wipe();
   }
+}
+
+/** A move whose destination has left waits for another node, as the cluster's status says. */
+function hasStrandedReplica({ replica }: SimulatedNode): boolean {
+  return replica?.store.placement().some(({ leaving }) => leaving) === true;
 }
 
 /**
