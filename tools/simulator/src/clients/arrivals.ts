@@ -80,6 +80,7 @@ export class Arrivals {
   constructor(world: World, traffic: Traffic) {
     this.#world = world;
     this.#traffic = traffic;
+    world.groups.spans.hasClients = true;
     this.scriptMs = traffic.scriptMs;
     this.#random = world.random.fork();
     this.#fronts = new UnaryFronts(world);
