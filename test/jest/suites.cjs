@@ -6,8 +6,8 @@ const { cpuSeconds } = require('./cpu-times.cjs');
  * what the suite's slowest test takes on an overloaded machine.
  */
 const suites = {
-  quick: { cpuSecondsMax: 1.5, timeoutMinutes: 3 },
-  medium: { cpuSecondsMax: 4, timeoutMinutes: 10 },
+  quick: { cpuSecondsMax: 1.4, timeoutMinutes: 3 },
+  medium: { cpuSecondsMax: 3.2, timeoutMinutes: 10 },
   long: { cpuSecondsMax: Infinity, timeoutMinutes: 15 },
   system: { timeoutMinutes: 15 },
 };
