@@ -18,6 +18,9 @@ function logged(format: LogFormat, level: LogLevel, use: (logger: NodeLogger) =>
   return lines;
 }
 
+/** From Node.js 26 on, a read without a size returns only one chunk. */
+const textOf = (stream: PassThrough): string => String(stream.read(stream.readableLength));
+
 describe('a line of the log', () => {
   it('is one JSON object with the time, the node and the fields', () => {
     const [line] = logged('json', 'info', (log) => log.info('peer lost', { peer: 'b', term: 3 }));
@@ -43,7 +46,7 @@ describe('a line of the log', () => {
     });
     for (const level of ['error', 'warn', 'info'] as const) log[level]('text\n<0>');
     log.audit('warn', 'denied', {});
-    expect(String(stream.read()).match(/^.{4}/gm)).toEqual(['<3>{', '<4>{', '<6>{', '<4>{']);
+    expect(textOf(stream).match(/^.{4}/gm)).toEqual(['<3>{', '<4>{', '<6>{', '<4>{']);
   });
 
   it('is readable text when pretty', () => {
@@ -267,6 +270,6 @@ it.each(['file', 'errorFile', 'auditFile'])('takes the %s - for standard error',
   log.error('two');
   log.audit('warn', 'three', {});
   await log.close();
-  expect(String(stream.read()).match(/one|two|three/g)).toEqual(['one', 'two', 'three']);
+  expect(textOf(stream).match(/one|two|three/g)).toEqual(['one', 'two', 'three']);
   expect(readdirSync('.')).not.toContain('-');
 });
