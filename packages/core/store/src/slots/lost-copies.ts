@@ -18,11 +18,14 @@ export class LostCopies {
    * since.
    */
   readonly #keys = new Map<string, KeySpan>();
-  #hasOverflowed = false;
+  /** Whether other keys may have been removed too, so that all watchers get a gap event. */
+  #isIncomplete: boolean;
 
   constructor(slots: SlotTable, observer: ChangeObserver) {
     this.#slots = slots;
     this.#observer = observer;
+    // Nobody has tracked the keys that arrived before the first watcher.
+    this.#isIncomplete = (slots.state.taking?.portions ?? 0) > 0;
   }
 
   /**
@@ -33,7 +36,7 @@ export class LostCopies {
     if (this.#slots.gives(key)) this.#observer.missed?.(key);
     if (!this.#slots.takes(key)) return;
     if (this.#keys.size >= KEYS_MAX) {
-      this.#hasOverflowed = true;
+      this.#isIncomplete = true;
       return;
     }
     const bytes = new Uint8Array(key.bytes.subarray(key.keyStart, key.keyEnd));
@@ -56,10 +59,10 @@ export class LostCopies {
    * keys that they have missed a change.
    */
   ended(isOpen: boolean): void {
-    if (isOpen && this.#hasOverflowed) this.#observer.missed?.(undefined);
+    if (isOpen && this.#isIncomplete) this.#observer.missed?.(undefined);
     else if (isOpen) for (const key of this.#keys.values()) this.#observer.missed?.(key);
     this.#keys.clear();
-    this.#hasOverflowed = false;
+    this.#isIncomplete = false;
   }
 }
 

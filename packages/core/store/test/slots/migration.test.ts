@@ -54,6 +54,23 @@ describe('a budget', () => {
   });
 });
 
+it.each([
+  ['before', []],
+  ['during', [undefined]],
+])('tells all watchers that begin %s an import of the keys %j', (when, expected) => {
+  const migration = new Migration();
+  const { source, target } = migration;
+  const missed = [];
+  const observer = { wants: () => 'nothing', changed: () => {}, missed: (key) => missed.push(key) };
+  source.set('key', 'value');
+  if (when === 'before') target.machine.watchChanges(observer);
+  migration.begin();
+  migration.copy();
+  if (when === 'during') target.machine.watchChanges(observer);
+  migration.finish();
+  expect(missed).toStrictEqual(expected);
+});
+
 describe('the size of a database', () => {
   it('counts a migrating key only in the shard that serves it', () => {
     const migration = new Migration();
