@@ -100,6 +100,7 @@ describe('a watch', () => {
     const { client, leader, sim } = await ready();
     const watcher = new Watcher(sim);
     await watcher.at(leader);
+    expect(sim.nodes.filter(({ replica }) => replica.changes.bytes > 0).length).toBeGreaterThan(1);
     await client.write(leader, [set('a', '1')]);
     leader.crash();
     const next = await sim.waitForLeader(leader);
