@@ -12,6 +12,11 @@ import { SimulationFailure } from '../run/failure.js';
 type ChangesBetween = (from: number, to: number) => readonly Effect[];
 
 export class WatchCheck {
+  /**
+   * The position of a drained group has no revision. If keys return to the group, the watch goes
+   * on from the revision that the move has recorded, which may be earlier, but repeats no change.
+   */
+  isDrained = false;
   readonly #name: string;
   readonly #changesBetween: ChangesBetween;
   /** All revisions below this one have been checked. */
@@ -42,8 +47,12 @@ export class WatchCheck {
       const first = gap === undefined ? this.#first : undefined;
       this.#revision = Math.min(first ?? Infinity, position.revision);
     } else if (isBefore(position, this.#position)) {
+      const { ordinal, revision } = this.#position;
+      const repeated = this.#changesBetween(position.revision, revision + Math.sign(ordinal));
+      if (this.isDrained && changes.length + repeated.length === 0) return;
       this.#fail(`went back from ${textOf(this.#position)} to ${textOf(position)}`);
     }
+    this.isDrained = false;
     for (const change of changes) this.#takeChange(change);
     this.#position = position;
     this.#compare(position.revision);
