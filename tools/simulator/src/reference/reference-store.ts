@@ -467,7 +467,14 @@ export class ReferenceStore {
       throw new SimulationFailure('safety', `a target never had revision ${control.revision}`);
     }
     if (control.step === 'open') {
-      cache.revision = Math.max(cache.revision, control.revision);
+      // Otherwise a watcher that has caught up would miss the gap for the keys lost on the way.
+      if (control.revision <= cache.revision) {
+        throw new SimulationFailure(
+          'safety',
+          `slots opened at the used revision ${control.revision}`,
+        );
+      }
+      cache.revision = control.revision;
       for (const key of copies) this.#listener.onArrived?.(key);
     }
     if (control.step === 'open' || control.step === 'clean') this.#endImport();

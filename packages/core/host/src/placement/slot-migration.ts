@@ -77,6 +77,9 @@ const ALIGN_MS_MAX = 30_000;
 const MANY_KEYS_QUIET_MS = 2_000;
 const YIELD_MS_MAX = 4_000;
 
+/** Far more revisions than the writes that are still queued or in flight can take. */
+const REVISION_JUMP = 2 ** 18;
+
 export class SlotMigration {
   readonly #parts: MigrationParts;
   readonly #budget: SplitBudget = new SplitBudget();
@@ -359,7 +362,7 @@ export class SlotMigration {
     // watcher's position.
     const latest = Math.max(walk?.store.stats().revision ?? 0, replica.store.stats().revision);
     const [portions, revision] =
-      step === 'open' ? [walk?.portions ?? 0, latest + 1] : [0, move.revision ?? 0];
+      step === 'open' ? [walk?.portions ?? 0, latest + REVISION_JUMP] : [0, move.revision ?? 0];
     const slots = { group, first, end, attempt, portions, revision };
     const libraries = step === 'open' ? newerLibraries(walk?.store, replica.store) : undefined;
     const control: ControlOp = { kind: 'moveSlots', step, ...slots, libraries, reshard };
