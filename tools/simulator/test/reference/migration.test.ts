@@ -26,7 +26,8 @@ function groupOf(group, between, effects = []) {
 }
 
 function move(step, group) {
-  const slots = { first: 0, end: SLOT_COUNT, attempt: 1, portions: 0, revision: 0 };
+  const revision = step === 'open' ? 2 : 0;
+  const slots = { first: 0, end: SLOT_COUNT, attempt: 1, portions: 0, revision };
   return { control: { kind: 'moveSlots', step, group, ...slots } };
 }
 
