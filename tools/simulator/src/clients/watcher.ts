@@ -216,9 +216,9 @@ export class Watcher {
     try {
       for (const position of part.positions) this.#positions.set(position.group, position);
       for (const position of withoutValuesPosition(part.positions)) {
-        const check = this.#checkOf(position.group);
-        if (position.revision <= REVISION_MAX) check.take(part, position);
-        else check.isDrained = true;
+        const known = this.#checks.get(position.group);
+        if (position.revision <= REVISION_MAX) this.#checkOf(position.group).take(part, position);
+        else if (known !== undefined) known.isDrained = true;
       }
       if (gap === undefined) {
         this.#startRevisions ??= this.#world.groups.all.map(
