@@ -104,7 +104,7 @@ describe('a pipeline', () => {
   });
 
   it('lets a script go last after its first skip, and first after its second', async () => {
-    void (await start()).pipeline(...Array(3).fill('INCR long')).catch(() => undefined);
+    const counts = (await start()).pipeline(...Array(3).fill('INCR long'));
     const names = (requests) => requests.map(({ lines }) => lines[0].split(' ').at(-1));
     let long = await leader.next();
     const reply = leader.connect().call('EVAL', 'return redis.call("incr", KEYS[1])', 1, 'short');
@@ -118,7 +118,7 @@ describe('a pipeline', () => {
     const resent = [await leader.next(), await leader.next()];
     expect(names(resent)).toEqual(['short', 'long']);
     for (const request of resent) request.response([':3\r\n']);
-    expect(await reply).toBe(3);
+    expect([await counts, await reply]).toEqual([[1, 2, 3], 3]);
   });
 
   it.each([
