@@ -77,7 +77,7 @@ const ALIGN_MS_MAX = 30_000;
 const MANY_KEYS_QUIET_MS = 2_000;
 const YIELD_MS_MAX = 4_000;
 
-/** Far more revisions than the writes that are still queued or in flight can take. */
+/** Covers the revisions that no batch of a client takes, such as those of expiries. */
 const REVISION_JUMP = 2 ** 18;
 
 export class SlotMigration {
@@ -361,8 +361,10 @@ export class SlotMigration {
     // a key's revision never decreases, and a watch gap reported at this point lies after every
     // watcher's position.
     const latest = Math.max(walk?.store.stats().revision ?? 0, replica.store.stats().revision);
+    // Pending writes may be applied first. Each takes one revision, and has at least one byte.
+    const unused = latest + replica.memory.pendingBytes + REVISION_JUMP;
     const [portions, revision] =
-      step === 'open' ? [walk?.portions ?? 0, latest + REVISION_JUMP] : [0, move.revision ?? 0];
+      step === 'open' ? [walk?.portions ?? 0, unused] : [0, move.revision ?? 0];
     const slots = { group, first, end, attempt, portions, revision };
     const libraries = step === 'open' ? newerLibraries(walk?.store, replica.store) : undefined;
     const control: ControlOp = { kind: 'moveSlots', step, ...slots, libraries, reshard };

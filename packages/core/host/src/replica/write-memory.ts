@@ -52,6 +52,11 @@ export class WriteMemory {
     return this.wait.demand(this.#replica.store, this.#clock.nowMs()).waiting;
   }
 
+  /** The size of the batches that are queued, or in the log but not applied yet. */
+  get pendingBytes(): number {
+    return this.#writes.pendingUsage(0).bytes;
+  }
+
   get isResizing(): boolean {
     return this.#writes.hasControl(changesBudget);
   }
