@@ -486,8 +486,8 @@ export class RequestSender implements Caller, Request {
     const { tracking } = this.#owner;
     this.#forgetRequest();
     // A script is usually skipped for a blocked client that the same entry has woken. That client's
-    // pop must go first, or the resend would be evaluated and skipped again. It yields only once,
-    // because long pipelines get ahead of it too.
+    // pop must go first, or the resend would be evaluated and skipped again. The script waits only
+    // after its first skip, or a long pipeline would get ahead of it in every batch.
     const yields = result.replies.length === 0 && this.#listener.usesScripts && !this.#isRepeated;
     if (this.isQuery) this.#report(result);
     else if (tracking !== undefined) tracking.afterWrite(() => this.#report(result));

@@ -137,7 +137,7 @@ export class LoanWait {
     this.#required *= factor;
     this.#useful *= factor;
     this.#mark *= factor;
-    // Slots can grow in dozens of small steps, which must not each restart the wait.
+    // Larger slots raise every budget a little. That must not count as progress for this write.
     this.#highest = Math.max(this.#highest * factor, budget);
   }
 
