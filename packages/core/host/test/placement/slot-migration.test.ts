@@ -15,6 +15,8 @@ interface Sent {
 }
 
 const SLOTS = 64;
+/** The writes of a bulk load, each of which may take a revision. */
+const PENDING_BYTES = 2 ** 24;
 const idle = {
   taking: undefined,
   giving: undefined,
@@ -110,6 +112,7 @@ class World {
       store,
       proposeControl,
       clusterClock,
+      memory: { pendingBytes: PENDING_BYTES },
       caching: { leases: { beginHandOff: () => () => undefined } },
       executor: { manyKeysAtMs: -Infinity, restMs: () => 0 },
     };
@@ -175,6 +178,7 @@ describe('migrating slots', () => {
     world.migration.step();
     const last = world.sent(2);
     expect(steps(last)).toEqual(['moveKeys', 'open']);
+    expect(last[1].control.revision).toBeGreaterThan(7 + PENDING_BYTES);
     world.nowMs = 50;
     for (const one of last) world.applied(one);
     expect(world.reported).toEqual([{ from: 1, to: 2, first: 0, end: SLOTS, outOfServiceMs: 20 }]);
