@@ -94,6 +94,8 @@ export class Watch {
   #isCoalescing = false;
   /** Groups that have not reported their starting position yet. */
   readonly #awaited = new Set<number>();
+  /** The watcher's positions in groups that this node does not know yet. */
+  readonly #postponed = new Map<number, ChangePosition>();
   #isAskingAll = false;
   #unsubscribe: (() => void) | undefined;
   #isOver = false;
@@ -188,6 +190,8 @@ export class Watch {
         this.#drained.set(group, INTEGER_MAX - position.revision);
       } else if (history.knows(group) || current.includes(group)) {
         this.#add(group, position, undefined);
+      } else {
+        this.#postponed.set(group, position);
       }
     }
     this.#addTargets(history, current);
@@ -249,6 +253,9 @@ export class Watch {
     const hasNewMoves = history.lastId > this.#followedId;
     // A key group may have given the key a slot with other earlier moves.
     this.#markFollowed(history, this.#followedId);
+    for (const [group, position] of this.#postponed) {
+      if (history.knows(group)) this.#add(group, position, undefined);
+    }
     this.#addTargets(history, current);
     for (const [group, watch] of [...this.#groups]) {
       if (!known.has(group)) watch.go();
@@ -368,6 +375,7 @@ export class Watch {
     const watch = new GroupWatch(ports, events, position);
     this.#groups.set(group, watch);
     this.#drained.delete(group);
+    this.#postponed.delete(group);
     this.#pendingPositions.delete(group);
     if (position === undefined) return;
     this.#pendingPositions.set(group, position);

@@ -207,6 +207,23 @@ describe('a watch during merges', () => {
     expect(await resume(watcher)).toEqual([`set ${mover}=2`, `set ${mover}=3`]);
   });
 
+  it('ends such a position too if its node learns of the shard only later', async () => {
+    const sim = await startCluster();
+    const leader = await sim.waitForLeader();
+    const late = sim.nodes.find((node) => node !== leader);
+    const watcher = new Watcher(sim, { prefix: mover, isKey: true });
+    await watcher.at(late);
+    watcher.stop();
+    watcher.goOnFrom([...watcher.positions, { group: 1, revision: 1, ordinal: 0 }]);
+    await watcher.at(late);
+    await split(sim, leader, 0, 2);
+    await untilShards(sim, 2);
+    await new ShardedClient(sim).run(`INCR ${mover}`);
+    await sim.time.run(6_000);
+    expect([watcher.texts, watcher.gaps]).toEqual([[`set ${mover}=1`], []]);
+    expect(watcher.positions.find(({ group }) => group === 1).revision).toBeGreaterThan(2 ** 52);
+  });
+
   it('reports a gap for changes that a retired shard no longer has', async () => {
     const sim = await startCluster({ nodes: 1, groups: 2 });
     const node = await sim.waitForLeader();
