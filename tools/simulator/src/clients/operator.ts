@@ -143,7 +143,8 @@ export class Operator {
       this.#uncordon(leader, records);
       this.#letEvict(leader);
     } else if (isLate && (this.#isSplitDue(leader, records) || this.#isMergeDue(leader, records))) {
-      // Splits and merges wait for pending replica moves, which a full shard may block.
+      // Splits and merges wait for replica moves, which a cordon or a full shard may block.
+      this.#uncordon(leader, records);
       this.#letEvict(leader);
     }
     if (isLate && records.length === 1 && hasStrandedReplica(leader)) this.#addSpare(leader);
@@ -169,7 +170,7 @@ export class Operator {
   }
 
   /**
-   * Uncordons a node, so that it can take over replicas from a leaving node. The cluster status
+   * Uncordons a node, so that it can take the replicas that wait for a node. The cluster status
    * advises real operators to do the same.
    */
   #uncordon(leader: SimulatedNode, records: readonly NodeRecord[]): void {
